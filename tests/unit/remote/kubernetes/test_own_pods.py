@@ -42,6 +42,8 @@ ME = myself()
         ("", False),
         (f"{ME} x", False),
     ],
+    # The values hold a PID, and every worker has to collect the same names.
+    ids=["running", "PID reused", "ended", "other host", "other user", "no owner", "no PID"],
 )
 def test_only_one_whose_process_is_gone_is_deleted(made_by: str, left: bool) -> None:
     api = Pods(made_by)
