@@ -83,7 +83,7 @@ class Kept:
     ``taken``: epoch seconds, None if neither name nor manifest has a date. ``cluster``: identity from the
     manifest, None without one. ``recognised``: it contains only backup files. ``busy``: it is being written
     or copied. ``dirty``: it was taken with --force while others changed the cluster. ``doubted``: a rehearsal
-    of another copy failed. ``backup``: the same for all copies of one backup; None if there is only one.
+    of any copy failed. ``backup``: the same for all copies of one backup; None if there is only one.
     """
 
     key: Hashable
@@ -175,7 +175,7 @@ def _always(backup: Kept, now: float, cluster: str) -> list[str]:
     if backup.busy:
         reasons.append("is being written")
     if backup.doubted:
-        reasons.append("failed a rehearsal elsewhere")
+        reasons.append("failed a rehearsal")
     if backup.cluster is None:
         reasons.append("is of an unknown cluster")
     elif backup.cluster != cluster or not cluster:

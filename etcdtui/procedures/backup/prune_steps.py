@@ -354,6 +354,6 @@ def _kept(backup: Backup, copy: BackupCopy, cluster: str) -> Kept:
         recognised=copy.set.packed is None,
         busy=copy.set.writing,
         dirty=copy.set.dirty,
-        doubted=copy.proven and backup.failed_rehearsal is not None,
+        doubted=backup.failed_rehearsal is not None,  # the rehearsed copy too: it holds the only record
         backup=id(backup),
     )

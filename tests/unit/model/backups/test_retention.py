@@ -141,7 +141,7 @@ def test_a_dirty_one_takes_no_place_of_a_clean_one() -> None:
         ({"taken": None}, "has no date"),
         ({"taken": NOW + 1}, "is dated in the future"),
         ({"busy": True}, "is being written"),
-        ({"doubted": True}, "failed a rehearsal elsewhere"),
+        ({"doubted": True}, "failed a rehearsal"),
     ],
 )
 def test_what_always_stays_and_fills_no_place(change, why) -> None:

@@ -450,21 +450,32 @@ def test_the_copy_that_a_restore_leaves_on_its_host_uses_up_no_place(tmp_path: P
     assert [(one.placed.place, one.placed.set.stamp) for one in going] == [(M2, STAMPS[2])]
 
 
+def failed_its_rehearsal(view: ClusterView, stamp: str) -> ClusterView:
+    failed = Check(RESTORED, Outcome.FAILED, "It is NOT what was verified.")
+
+    def rehearsed(copy: BackupCopy) -> BackupCopy:
+        if copy.manifest is None or copy.set.stamp != stamp:
+            return copy
+        return replace(copy, manifest=replace(copy.manifest, checks=(*copy.manifest.checks, failed)))
+
+    here, *others = view.places
+    tried = replace(here, sets=replace(here.sets, value=tuple(map(rehearsed, here.sets.value or ()))))
+    return replace(view, places=(tried, *others))
+
+
 def test_a_copy_of_a_backup_that_failed_its_rehearsal_here_replaces_no_older_one(tmp_path: Path) -> None:
     world = World(tmp_path, store=Rule(count=1))
     world.fill(STAMPS[:2])
     view = world.view()
-    failed = Check(RESTORED, Outcome.FAILED, "It is NOT what was verified.")
+    (older,) = removable_backups(view, world.backup_locations, NOW)
+    assert older.placed.set.stamp == STAMPS[1]
+    assert removable_backups(failed_its_rehearsal(view, STAMPS[0]), world.backup_locations, NOW) == ()
 
-    def rehearsed(copy: BackupCopy) -> BackupCopy:
-        if copy.manifest is None or copy.set.stamp != STAMPS[0]:
-            return copy
-        return replace(copy, manifest=replace(copy.manifest, checks=(*copy.manifest.checks, failed)))
 
-    assert [one.placed.set.stamp for one in removable_backups(view, world.backup_locations, NOW)] == STAMPS[
-        1:2
-    ]
-    here, *others = view.places
-    tried = replace(here, sets=replace(here.sets, value=tuple(map(rehearsed, here.sets.value or ()))))
-    view = replace(view, places=(tried, *others))
-    assert removable_backups(view, world.backup_locations, NOW) == ()
+def test_the_record_of_a_failed_rehearsal_is_not_pruned(tmp_path: Path) -> None:
+    """Without it the other copies would count as verified again."""
+    world = World(tmp_path, here=Rule(count=1))
+    world.fill(STAMPS[:2])
+    view = world.view()
+    assert removable_backups(view, world.backup_locations, NOW)
+    assert removable_backups(failed_its_rehearsal(view, STAMPS[1]), world.backup_locations, NOW) == ()
