@@ -156,12 +156,15 @@ def gap(backup: Backup, newest: Survivor | None, *, foreign: bool | None, now: f
     if not backup.complete:
         return Gap(backup.stamp, f"{first} is incomplete.", comparable=False)
     if newest is None:
-        return Gap(backup.stamp, f"{first}: what it loses is unknown, for no etcd data was found.")
+        return Gap(backup.stamp, f"{first}: loss unknown, no etcd data found.")
     position = newest.position
     seconds = revisions = None
     if backup.taken is not None and newest.written is not None:
         seconds = newest.written - backup.taken
-    if backup.revision is not None and position is not None and counts_on(backup, newest):
+    if not counts_on(backup, newest):
+        if seconds is not None and seconds <= 0:
+            seconds = None  # of two histories: a later time does not show that the backup has every write
+    elif backup.revision is not None and position is not None:
         revisions = position.revision - backup.revision
     result = Gap(backup.stamp, "", seconds, revisions)
     if revisions is not None and revisions < 0:

@@ -102,7 +102,7 @@ def to_accept(
                 Acceptance(
                     "newer",
                     "Accept the loss of newer data",
-                    f"{lost} of {living.name} are lost: the {name} lacks them. "
+                    f"{lost} on {living.name} are lost: the {name} lacks them. "
                     "Kubernetes itself writes some every second.",
                     f"lose {count} revisions" if count else "lose newer data",
                 )

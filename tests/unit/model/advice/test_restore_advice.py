@@ -254,7 +254,7 @@ def test_backups_are_told_also_when_no_host_has_any_data() -> None:
     """Every control plane node is lost."""
     told = advise(lost(), [survivor(1, position=None, trouble="No answer.")], [backup()])
     (said,) = told.backups
-    assert said.startswith("Backup ") and "what it loses is unknown" in said
+    assert said.startswith("Backup ") and "loss unknown" in said
 
 
 def test_living_members_and_disks_are_read_together(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -130,3 +130,9 @@ def test_an_unproven_backup_counts_as_behind_and_a_foreign_one_is_not_compared()
     assert unproven.behind and unproven.loss == "all writes of the last 1 h"
     foreign = gap(backup(3600, 5), newest, foreign=True, now=NOW)
     assert not foreign.comparable and "another cluster" in foreign.sentence
+
+
+def test_no_clock_clears_a_backup_from_before_an_earlier_restore() -> None:
+    restored = survivor(2, written=NOW - 9000, position=Position(1000, 900, 7, members=(0xB1, 0xB2)))
+    found = gap(backup(7200), restored, foreign=False, now=NOW)
+    assert found.behind and found.loss == "an unknown number of writes"

@@ -454,7 +454,7 @@ def test_one_number_says_everywhere_what_the_newest_data_has_beyond_the_backup()
     """Of a member that is gone more was seen than anybody has: that is told apart."""
     seen = looked(placed(), found=survivors(850, 840, 840, running=frozenset({1})))
     made = plan(seen)
-    assert "50 revisions of masternode1 are lost" in step_of(made, "accept newer").why
+    assert "50 revisions on masternode1 are lost" in step_of(made, "accept newer").why
     assert step_of(made, "accept newer").gate.phrase == "lose 50 revisions"
     told = restore.decided_of(made)
     assert told.lost.startswith("50 revisions that masternode1 has, and 50 more seen before: ")
