@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import argparse
 import json
+import sys
 
 from etcdtui.cli.cluster import cluster_config, cluster_of
 from etcdtui.cli.options import UNKNOWN, Commands, Shared
 from etcdtui.cli.session import first_view
-from etcdtui.errors import ConfigError
 from etcdtui.terminal_output import fitted
 from etcdtui.text import clean
 
@@ -60,15 +60,16 @@ def _run(options: argparse.Namespace) -> int:
     from etcdtui.monitoring.readiness import places_listed
 
     config = cluster_config(options)
+    timeout = options.timeout
     if not (config.hosts or config.kubeconfig is not None or _remembered(config.name)):
-        raise ConfigError(
-            f"{clean(config.name)} has neither hosts nor a kubeconfig, so nothing can be asked.",
-            f"Name one of them under [clusters.{clean(config.name)}] in clusters.toml.",
-        )
+        name = clean(config.name)
+        hint = f"Name one of them under [clusters.{name}] in clusters.toml."
+        print(f"{name} has neither hosts nor a kubeconfig. {hint}", file=sys.stderr)
+        timeout = 0.0  # nothing can answer, but monitoring still gets its verdict
     cluster = cluster_of(config)
     cluster.start()
     try:
-        first_view(cluster, options.timeout)
+        first_view(cluster, timeout)
         view = cluster.wait(places_listed, min(STORES, options.timeout))
         if judge(view).doubtful:
             view = cluster.wait(lambda later: not judge(later).doubtful, DOUBT)

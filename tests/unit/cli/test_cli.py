@@ -26,6 +26,7 @@ from etcdtui.model.readings import Reading
 from etcdtui.stores.directory import DirectorySettings
 from etcdtui.stores.factory import BackupsConfig, StoreConfig
 from tests.views import endpoint, gone, healthy, host, with_endpoints
+from tests.waiting import soon
 
 KUBECONFIG = """
 current-context: admin
@@ -103,8 +104,11 @@ def test_a_cluster_without_any_way_to_it_is_not_waited_for(
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     (tmp_path / "clusters.toml").write_text("[clusters.prod.ssh]\nuser = 'core'\n")
-    assert run("status", "--config", str(tmp_path / "clusters.toml")) == 64
-    assert "prod has neither hosts nor a kubeconfig" in capsys.readouterr().err
+    with soon():
+        assert run("status", "--json", "--timeout", "600", "--config", str(tmp_path / "clusters.toml")) == 3
+    said = capsys.readouterr()
+    assert "prod has neither hosts nor a kubeconfig" in said.err
+    assert json.loads(said.out)["cluster"] == "prod"
 
 
 def test_a_home_is_found_where_no_shell_put_it_in(
