@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import fakes
+import pytest
 from driving import driven
 
 from etcdtui.model.problems import Fault
@@ -159,3 +160,20 @@ async def test_a_key_that_a_finding_names_works_on_its_page() -> None:
         assert it.screen_name == "DocumentScreen"
         await it.press("b")
         await it.until(lambda: it.screen_name == "ProcedureScreen")
+
+
+async def test_the_cursor_does_not_move_when_a_member_recovers() -> None:
+    async with driven() as it:
+        await it.press("j")
+        await it.look(fakes.one_down())
+        await it.look(fakes.healthy())
+        assert "▸ masternode3" in it.text
+
+
+@pytest.mark.parametrize("pane", ["1", "4"])
+async def test_read_only_a_page_says_why_such_a_key_does_nothing(pane: str) -> None:
+    async with driven(cluster=fakes.FakeCluster(fakes.one_down(), read_only=True)) as it:
+        await it.press(pane, "enter", "b")
+        assert it.screen_name != "DashboardScreen" and not it.procedures.asked
+        (said,) = it.app._notifications
+        assert "read-only" in said.message

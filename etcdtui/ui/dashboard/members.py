@@ -68,11 +68,11 @@ class MembersPane(Table[MemberHealth]):
         turned = [mark.member_id for mark in marks] != [mark.member_id for mark in self._marks]
         self._marks = marks
         failed = {self.row_key(row) for row in health.members if _urgency(row) <= FAILED}
-        if failed - self._failed and self.cursor_key not in failed:
-            self._moved = False  # "enter: diagnose …" in the findings is about the new one
+        # "enter: diagnose …" in the findings is about a member that has just failed.
+        new_failure = bool(failed - self._failed) and self.cursor_key not in failed
         self._failed = failed
         worst = min(health.members, key=_urgency, default=None)
-        if worst is not None and not self._moved and not marks:
+        if worst is not None and (new_failure or not self._moved) and not marks:
             self.point_at(self.row_key(worst))
         self.set_rows(health.members)
         if turned:

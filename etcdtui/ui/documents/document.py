@@ -6,11 +6,13 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import ClassVar
 
+from textual import events
 from textual.app import ComposeResult
 from textual.binding import BindingType
 from textual.screen import Screen
 
 from etcdtui.ui import bindings as keys
+from etcdtui.ui.read_only import explain_key
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.bar import Bar
@@ -56,6 +58,9 @@ class DocumentScreen(Screen[None]):
             self.body.set_paragraphs(document.paragraphs)
         elif self._title is not None:
             self.title_bar.set_line((*self._title, ("  no longer true", Role.WARN)))
+
+    def on_key(self, event: events.Key) -> None:
+        explain_key(self, event, keys.ADVISED)
 
     def action_copy(self) -> None:
         copy_text(self, self.body.text, "The whole text.")
