@@ -66,6 +66,7 @@ def guard_off(prompt: str = "Turn off the quorum guard until the new member vote
         ask=unless(_guard_is(off=True), gate),
         already_done=_guard_is(off=True),
         work=_set_guard(off=True),
+        cancel="Once turned off, the quorum guard stays off; :debts turns it on.",
         changes=(Change("the quorum guard is turned off", ":debts turns it on again"),),
         skippable=False,
     )

@@ -97,7 +97,8 @@ def _restart(master: Master) -> Work:
     argv = ovn.reset(master.layout)
 
     def work(world: StepContext, report: Reporter) -> CheckResult:
-        # The host's network, and with it the connection, may drop.
+        # The host's network, and with it the connection, may drop. So no ``before_change``: starting the
+        # work again after that outage would cause the next one.
         done = patiently(report, lambda: world.runner(master.host).run(argv, timeout=RESET), master.host)
         if not done.ok:
             return CheckResult(

@@ -354,3 +354,12 @@ def test_steps_that_change_something_say_how_that_is_undone_or_what_stopping_lea
     for step in Situation(one_down(crashing=True)).plan().steps:
         if step.action is Action.COMMAND or step.key == "guard off":
             assert step.changes and all(change.undo for change in step.changes), step.key
+
+
+def test_stopping_says_what_cannot_be_taken_back() -> None:
+    steps = {step.key: step for step in Situation().plan().steps}
+    assert "Once removed" in steps["remove"].cancel
+    assert "guard stays off" in steps["guard off"].cancel
+    assert "guard stays off" in steps["guard on"].cancel
+    assert "has started continues" in steps["machine old"].cancel
+    assert "was requested is created" in steps["machine new"].cancel
