@@ -50,15 +50,15 @@ async def test_the_screen_below_is_up_to_date_when_the_one_above_closes() -> Non
 
 
 async def test_leaving_does_not_wait_for_what_hangs() -> None:
-    cluster = fakes.FakeCluster(fakes.healthy(), hang=threading.Event())
+    hang = threading.Event()
+    cluster = fakes.FakeCluster(fakes.healthy(), hang=hang)
     try:
-        async with driven(cluster=cluster) as it:
-            await it.press("H", "escape")
-            with soon():
-                await it.press("q")
+        with soon():
+            async with driven(cluster=cluster) as it:
+                await it.press("H", "escape", "q")
         assert "close" in cluster.calls
     finally:
-        cluster.hang.set()  # type: ignore[union-attr]
+        hang.set()
 
 
 def test_the_program_ends_while_a_thread_hangs() -> None:

@@ -438,3 +438,10 @@ def test_what_decides_is_never_cut(width: int, most: int) -> None:
     shown = " ".join(" ".join(as_text(line) for line in lines).split())
     assert "allowed" in shown or "Safe to remove masternode3" in shown
     assert all(len(as_text(line)) <= width for line in lines)
+
+
+def test_verdicts_without_room_are_named_and_say_where_the_reasons_are() -> None:
+    view = fakes.no_quorum()
+    judged = marked(view, 0xA2, 0xA3).judged(view, view.now)
+    (line,) = foot(judged, 76, 1)
+    assert "refused: masternode2, masternode3  :marks: why" in as_text(line)

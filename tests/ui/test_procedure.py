@@ -541,3 +541,21 @@ async def test_a_failure_that_can_be_gone_on_with_says_so_and_a_lone_enter_is_en
         assert "is checked next" in it.text and "Retry" not in it.text
         await it.press("enter")
         assert answers(it) == [UserAnswer(Choice.GO, "", "take")]
+
+
+async def test_the_command_of_a_step_is_copied() -> None:
+    async with driven() as it:
+        await opened(it)
+        await it.press("j", "y")
+        assert "sudo -n /usr/local/bin/cluster-backup.sh /home/core/assets/backup" in it.app.clipboard
+
+
+async def test_what_stopping_does_is_read_to_its_end() -> None:
+    plan = fakes.backup_plan()
+    long = "The way back: sudo mv " + "/etc/kubernetes/a-long-name " * 6 + "/the-end"
+    plan = replace(plan, steps=tuple(replace(step, cancel=long) for step in plan.steps))
+    async with driven(procedures=fakes.FakeProcedures(plan)) as it:
+        await at_the_gate(it)
+        await it.emit(fakes.at_work())
+        await it.press("c")
+        assert "The way back" in it.text and "/the-end" in it.text

@@ -29,6 +29,7 @@ from etcdtui.procedures.states import Ending
 from tests import views
 from tests.unit.procedures.restore import test_restore_quorum
 from tests.unit.procedures.restore.test_restore_plan import looked, placed, stamp_of, survivors
+from tests.waiting import soon
 
 SIZES = [(80, 24), (120, 36)]
 
@@ -131,12 +132,11 @@ async def test_while_it_looks_it_says_how_far_it_is_and_can_be_left() -> None:
 
 async def test_no_key_waits_while_it_looks() -> None:
     hang = threading.Event()
-    procedures = fakes.FakeProcedures(found=no_quorum(), hang=hang)
-    async with driven(procedures=procedures) as it:
-        await it.press("R")
-        await it.press("question_mark")
-        assert it.screen_name == "HelpScreen"
-        await it.press("escape", "escape")
+    async with driven(procedures=fakes.FakeProcedures(found=no_quorum(), hang=hang)) as it:
+        with soon():
+            await it.press("R", "question_mark")
+            assert it.screen_name == "HelpScreen"
+            await it.press("escape", "escape")
         assert it.screen_name == "DashboardScreen"
         hang.set()
 

@@ -99,3 +99,8 @@ def test_the_quick_commands_need_nothing_heavy(arguments: list[str]) -> None:
     )
     assert done.returncode == 0, done.stderr
     assert "etcdtui" in done.stdout
+
+
+def test_the_shared_words_know_only_humanize() -> None:
+    names = {name.partition(".")[0] for name in _imported(ROOT / "etcdtui" / "text.py")}
+    assert names - sys.stdlib_module_names == {"humanize"}

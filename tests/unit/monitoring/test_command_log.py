@@ -237,3 +237,7 @@ def test_changes_stay_longer_than_what_was_only_read() -> None:
         log.ended(log.began("masternode1", ("cat", "/x")), 0)
     kept = log.records()
     assert len(kept) == KEPT and kept[0].title == "sudo -n reboot"
+
+
+def test_a_script_without_a_name_is_shown_whole() -> None:
+    assert command_line(("sh", "-c", SCRIPT)) == f"sh -c '{SCRIPT}'"

@@ -44,6 +44,7 @@ from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from etcdtui.procedures.backup.choose_host import member_on
 from etcdtui.procedures.restore.survey_data import member_of
+from etcdtui.ui.members.diagnosis_text import verdict
 from tests.views import NAMES, NOW, api, endpoint, gone, healthy, host, leaderless, member, status
 
 GIB = 1024**3
@@ -773,3 +774,8 @@ def test_the_causes_that_are_repaired_here_have_a_repair() -> None:
     from etcdtui.procedures.repair.member_plan import REPAIRS
 
     assert {*REPAIRS, Cause.QUOTA} == REPAIRED_HERE
+
+
+def test_a_likely_cause_is_called_likely() -> None:
+    seen = Examination("m3", (), Cause.NODE_DOWN, Sure.LIKELY, "m3 is down", Advice.LEAVE)
+    assert "  likely" in repr(verdict(seen, False, True)[-1])

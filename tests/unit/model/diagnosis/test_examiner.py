@@ -247,3 +247,19 @@ def test_a_member_without_urls_and_one_that_is_not_listed() -> None:
     }
     probe, heard = Cluster().examine(0xBEEF)
     assert probe.complete and not probe.tries and not heard
+
+
+def test_what_comes_too_late_is_heard_by_nobody(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(examiner, "SOON", 0.1)
+    monkeypatch.setattr(examiner, "LATE", 0.3)
+    cluster, tried, looked = Cluster(), Hanging(TRIED), Hanging(LOOKED)
+    cluster.hosts["masternode2"].tried = tried
+    cluster.hosts["masternode3"].looked = looked
+    before = set(threading.enumerate())
+    probe, heard = cluster.examine()
+    tried.free.set()
+    looked.free.set()
+    for thread in set(threading.enumerate()) - before:
+        if thread.name.startswith("examine "):
+            thread.join(GIVE_UP)
+    assert probe.own is None and heard[-1] is probe

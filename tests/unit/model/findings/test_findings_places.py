@@ -204,3 +204,9 @@ def test_the_status_tells_where_backups_are_and_which_is_the_last_proven() -> No
     assert last == told["known_backups"][1] and last["off_cluster"] and last["taken_at"] == NOW - 7200
     assert [copy["place"] for copy in last["copies"]] == ["here", "nexus"]
     assert as_json(healthy(), health, ())["last_proven"] is None
+
+
+def test_good_backups_raise_no_warning() -> None:
+    view = view_of(proven(HERE, 2), proven(NEXUS, 2))
+    assert not found(view, "place-") and not found(view, "manifest-")
+    assert not [f for f in find(view, judge(view)) if f.severity is Severity.WARNING]
