@@ -23,6 +23,8 @@ sys.dont_write_bytecode = False
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 # No test cuts the power, and procedures want each line of their record on the disk.
 os.fsync = lambda descriptor: None
+# Drawing makes many short-lived objects: by default the collector takes an eighth of a screen test's time.
+gc.set_threshold(50_000)
 
 ENDS = "ETCDTUI_TESTS_END"  # for the workers, which start later
 LEFT_OUT = "left out: the time was over"
