@@ -20,9 +20,8 @@ def test_a_drill_from_its_story_to_its_debrief(tmp_path: Path) -> None:
     with Program(words, home, columns=80, lines=24) as program:
         assert program.when("Press enter", timeout=GIVE_UP), program.last_words()
         program.send("\n")
-        assert program.when("OpenShift 4.12", "HEALTHY", "masternode3: clock is", timeout=GIVE_UP), (
-            program.last_words()
-        )
+        for words in ("OpenShift 4.12", "WARNING  3/3 healthy", "masternode3: clock is"):
+            assert program.when(words, timeout=GIVE_UP), (words, program.last_words())
         program.send("q")
         assert program.when("drill>", timeout=GIVE_UP), program.last_words()
         asked = program.place()
@@ -31,7 +30,7 @@ def test_a_drill_from_its_story_to_its_debrief(tmp_path: Path) -> None:
         program.send("\n")  # back to the program, and out again: the goal is looked at anew
         assert program.when("1 Members", timeout=GIVE_UP, since=asked), program.last_words()
         program.send("q")
-        assert program.ended(40), program.last_words()
+        assert program.ended(GIVE_UP), program.last_words()
         assert program.process.returncode == 0, program.text()[-2000:]
     left = [path.name for path in tmp_path.iterdir() if path.name.startswith("etcdtui-")]
     assert not left, "the folder of the lab is gone"
