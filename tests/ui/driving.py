@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 import threading
 import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
-from weakref import WeakSet
+from pathlib import Path
+from types import FrameType
 
 import textual.app
 import textual.pilot
@@ -22,6 +24,7 @@ from etcdtui.model.findings.all_rules import find
 from etcdtui.ui.app import EtcdTui
 from tests.waiting import GIVE_UP
 
+FOLDER = Path(__file__).parent
 FRAME = 0.05  # seconds; a timer that ends sooner belongs to what is being drawn: that waits for two frames
 BUSY = 10.0  # seconds after which an app that always has something to do is left to it
 
@@ -95,33 +98,29 @@ async def idle(*_: float) -> None:
         left = min(timers, default=end) - loop.time()
         if left < FRAME:
             await asyncio.sleep(max(left, 0))
-        elif not await calls_work() and not loop._ready:
+        elif _calls_work():
+            await asyncio.sleep(0.002)
+        elif not loop._ready:
             return
 
 
 textual.app.wait_for_idle = textual.pilot.wait_for_idle = idle
-_hanging: WeakSet[threading.Thread] = WeakSet()
 
 
-async def calls_work() -> bool:
-    """Whether a background call has ended just now or works. One that hangs is looked at once."""
-    calls = [t for t in threading.enumerate() if t.name.startswith("etcdtui-ui-") and t not in _hanging]
-    if not calls:
+def _calls_work() -> bool:
+    """Whether a background call will end by itself, however long it has to wait for the processor."""
+    frames = sys._current_frames()
+    calls = (thread for thread in threading.enumerate() if thread.name.startswith("etcdtui-ui-"))
+    return any(not _held_by_test(frames.get(thread.ident)) for thread in calls)
+
+
+def _held_by_test(call: FrameType | None) -> bool:
+    """Whether this stack waits in a test's own code for an event that is not set."""
+    while call is not None and call.f_code is not threading.Event.wait.__code__:
+        call = call.f_back
+    if call is None or call.f_back is None:
         return False
-    worked = _work_of_others()
-    for _ in range(25):
-        await asyncio.sleep(0.002)
-        if not all(thread.is_alive() for thread in calls):
-            return True
-    if _work_of_others() - worked > 0.002:
-        return True
-    _hanging.update(calls)
-    return False
-
-
-def _work_of_others() -> float:
-    """Seconds for which the other threads have had the processor."""
-    return time.process_time() - time.thread_time()
+    return Path(call.f_back.f_code.co_filename).parent == FOLDER and not call.f_locals["self"].is_set()
 
 
 def burst(app: EtcdTui, keys: str) -> None:

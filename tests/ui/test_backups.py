@@ -27,6 +27,7 @@ from etcdtui.procedures.backup.download_plan import DownloadRequest
 from etcdtui.procedures.backup.fetch_plan import FetchRequest
 from etcdtui.procedures.planning import PlanRequest
 from etcdtui.ui.commands import find_command, unknown
+from tests.waiting import GIVE_UP
 
 SIZES = [(80, 24), (120, 36)]
 WEB = "/kubernetes.io/deployments/prod/web"
@@ -267,7 +268,7 @@ async def test_a_rehearsal_runs_in_the_background_and_tells_its_result(
         snapshot: Path, find: object, tell: rehearsal.Tell, cancelled: object
     ) -> rehearsal.Rehearsed:
         tell("starting etcd 3.5.1", 0, 0)
-        assert go_on.wait(10) and snapshot.exists()
+        assert go_on.wait(GIVE_UP) and snapshot.exists()
         check = Check("objects", Outcome.OK, "64 objects from everywhere, all the same.")
         return rehearsal.Rehearsed(snapshot, outcome, f"So {sentence}.", "A hint.", checks=(check,))
 

@@ -19,7 +19,7 @@ from etcdtui.model.backups.host_files import FoundFile
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.readings import Reading
 from etcdtui.ui.app import SHORTEST, EtcdTui
-from tests.waiting import soon
+from tests.waiting import SOON, soon
 
 
 async def test_keys_act_while_a_source_hangs() -> None:
@@ -77,7 +77,7 @@ def test_the_program_ends_while_a_thread_hangs() -> None:
         "        await pilot.press('escape', 'q')\n"
         "asyncio.run(main())\n"
     )
-    subprocess.run([sys.executable, "-c", code], timeout=20, check=True)
+    subprocess.run([sys.executable, "-c", code], timeout=SOON, check=True)
 
 
 async def test_a_flood_of_news_becomes_few_pictures() -> None:
@@ -102,6 +102,7 @@ async def test_a_flood_of_news_becomes_few_pictures() -> None:
             thread.start()
         for thread in threads:
             thread.join()
+        await until(pilot, lambda: looks)
         await pilot.pause(0.5)
         assert 1 <= len(looks) <= 2 * (1 + (time.monotonic() - began) / SHORTEST)
 

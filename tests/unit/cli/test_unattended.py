@@ -181,7 +181,7 @@ def test_ctrl_c_leaves_the_script_of_a_restore_alone(tmp_path: Path) -> None:
 def test_ctrl_c_cancels(tmp_path: Path) -> None:
     def work(world: StepContext, report: Reporter) -> CheckResult:
         os.kill(os.getpid(), signal.SIGINT)
-        assert report.cancelled.wait(5.0)
+        assert report.cancelled.wait(GIVE_UP)
         raise NotAllowed("stopped")
 
     finished, _, _ = went(procedure(work_step(work)), tmp_path)

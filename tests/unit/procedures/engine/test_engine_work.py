@@ -99,7 +99,7 @@ def test_cancelled_it_stops_and_may_be_resumed(journal: Journal) -> None:
     def work(world: StepContext, report: Reporter) -> CheckResult:
         assert human.engine is not None
         human.engine.cancel()
-        stopped.append(report.cancelled.wait(5.0))
+        stopped.append(report.cancelled.wait(GIVE_UP))
         raise Cancelled("It was stopped.", "What came is kept.")
 
     plan = procedure(work_step(work))
