@@ -36,7 +36,7 @@ class RepairDecision:
         told: dict[str, Any] = json.loads(parameters["decided"])
         try:
             layout = Layout(**(told["layout"] | {"sudo": tuple(told["layout"]["sudo"])}))
-            made = {"layout": layout, "cause": Cause(told["cause"]), "argv": tuple(told["argv"])}
-            return cls(**(told | made))
+            told.update(layout=layout, cause=Cause(told["cause"]), argv=tuple(told["argv"]))
+            return cls(**told)
         except (TypeError, AttributeError) as exc:
             raise ValueError(f"what was decided cannot be read: {exc}") from exc

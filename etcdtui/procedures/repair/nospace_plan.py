@@ -49,8 +49,8 @@ class SpaceDecision:
         """Parse the parameters of a record. Raises ValueError."""
         try:
             told: dict[str, Any] = json.loads(text)
-            words = {key: tuple(v) for key, v in told.items() if isinstance(v, list)}
-            return cls(**(told | words))
+            told |= {key: tuple(v) for key, v in told.items() if isinstance(v, list)}
+            return cls(**told)
         except (TypeError, AttributeError) as exc:
             raise ValueError(f"what was decided cannot be read: {exc}") from exc
 
