@@ -98,12 +98,14 @@ def to_accept(
         if beside.behind:
             count = beside.revisions
             lost = in_revisions(count) if count else f"{beside.loss[:1].upper()}{beside.loss[1:]}"
+            loss = f"{lost} on {living.name} are lost: the {name} lacks them."
+            if count is None and beside.seconds is None:
+                loss = f"Writes on {living.name} may be lost: the {name} cannot be compared with its data."
             said.append(
                 Acceptance(
                     "newer",
                     "Accept the loss of newer data",
-                    f"{lost} on {living.name} are lost: the {name} lacks them. "
-                    "Kubernetes itself writes some every second.",
+                    f"{loss} Kubernetes itself writes some every second.",
                     f"lose {count} revisions" if count else "lose newer data",
                 )
             )

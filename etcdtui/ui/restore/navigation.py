@@ -78,7 +78,7 @@ class RestoreActions:
             (
                 "To undo it, it is abandoned for good. Then the plan is shown; nothing moves before you "
                 "confirm.",
-                "Its lock stays until the undo runs; :putback shows the plan again.",
+                "The cluster stays locked for others. :putback shows the plan again.",
             ),
             (
                 Option("leave", "l", "Leave it"),

@@ -493,3 +493,10 @@ def test_it_is_made_again_from_its_record_step_by_step() -> None:
 def test_every_step_has_an_estimate() -> None:
     made = plan(looked(placed()))
     assert all(0 < step.duration <= 3600 for step in made.steps)
+
+
+def test_a_loss_that_is_unknown_is_not_called_certain() -> None:
+    restored = Position(1000, 900, 7, members=(0xB1, 0xB2))
+    found = tuple(replace(one, position=restored, written=None) for one in survivors(900, 900, 900))
+    step = step_of(plan(looked(placed(), found=found)), "accept newer")
+    assert "may be lost" in step.why and step.gate.phrase == "lose newer data"
