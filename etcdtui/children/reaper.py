@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import select
 import shutil
 import signal
 import subprocess
@@ -19,21 +20,31 @@ from typing import TextIO
 
 from etcdtui.children import processes
 
+LATE_START = 60.0  # seconds for which a child that holds the tether is looked for
+
 
 class Reaper:
-    """Client of the reaper process."""
+    """Client of the reaper process.
+
+    A child has no mark between fork and exec. If it inherits ``tether``, the reaper looks for it until it has
+    ended, and only then removes files.
+    """
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._process = subprocess.Popen(
-            processes.module("etcdtui.children.reaper"),
-            stdin=subprocess.PIPE,
-            stdout=subprocess.DEVNULL,
-            stderr=subprocess.DEVNULL,
-            env=processes.python_environment(),
-            cwd="/",
-            start_new_session=True,
-        )
+        watched, held = os.pipe()
+        self.tether = os.fdopen(held, "wb")
+        with os.fdopen(watched, "rb"):
+            self._process = subprocess.Popen(
+                processes.module("etcdtui.children.reaper", str(watched)),
+                pass_fds=(watched,),
+                stdin=subprocess.PIPE,
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.DEVNULL,
+                env=processes.python_environment(),
+                cwd="/",
+                start_new_session=True,
+            )
 
     def _tell(self, *words: object) -> None:
         with self._lock, contextlib.suppress(OSError, ValueError):
@@ -60,6 +71,7 @@ class Reaper:
     def finish(self, patience: float = 15.0) -> None:
         """Clean up now, and wait for the end."""
         with self._lock:
+            self.tether.close()
             assert self._process.stdin is not None
             with contextlib.suppress(OSError):
                 self._process.stdin.close()
@@ -67,7 +79,7 @@ class Reaper:
             self._process.wait(patience)
 
 
-def listen(pipe: TextIO) -> None:
+def listen(pipe: TextIO, tether: int) -> None:
     """Read registrations until the pipe closes, then clean up."""
     families: set[int] = set()
     marks: set[str] = set()
@@ -83,6 +95,11 @@ def listen(pipe: TextIO) -> None:
         elif word == "remove":
             paths.append(Path(rest))
     _end(families, marks)
+    deadline = time.monotonic() + LATE_START
+    released = select.poll()
+    released.register(tether, select.POLLIN)
+    while not released.poll(50) and time.monotonic() < deadline:
+        _end(set(), marks)
     for path in paths:
         _remove(path)
 
@@ -113,4 +130,4 @@ def _remove(path: Path) -> None:
 if __name__ == "__main__":
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.SIG_IGN)
-    listen(sys.stdin)
+    listen(sys.stdin, int(sys.argv[1]))

@@ -251,6 +251,7 @@ class ScratchEtcd:
         return (self.folder / f"{name}.out").read_bytes()
 
     def _begin(self, name: str, words: Sequence[str]) -> subprocess.Popen[bytes]:
+        assert self._reaper is not None
         environment = {k: v for k, v in os.environ.items() if not k.startswith(_OURS)}
         environment["ETCDCTL_API"] = "3"
         # The reaper finds the process by this mark, even if we end before reporting its PID.
@@ -269,8 +270,8 @@ class ScratchEtcd:
                 stdout=out,
                 stderr=log,
                 start_new_session=True,
+                pass_fds=(self._reaper.tether.fileno(),),
             )
-        assert self._reaper is not None
         self._reaper.family(process.pid)
         return process
 

@@ -8,7 +8,6 @@ import random
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
@@ -16,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.children.etcd_binaries import Binaries
+from etcdtui.children.processes import carrying
 from etcdtui.errors import Cancelled, ConfigError
 from etcdtui.local_files import LocalFault
 from etcdtui.model.backups.verification import Outcome
@@ -264,7 +264,7 @@ def test_however_the_program_ends_its_etcd_is_gone(number: int, tmp_path: Path, 
     os.kill(process.pid, number)
     process.communicate(timeout=GIVE_UP)
     assert process.returncode == (130 if number == signal.SIGINT else -signal.SIGKILL)
-    until(lambda: not list(folder.iterdir()) and not alive(folder))
+    until_nothing_is_left(folder)
 
 
 UNTOLD = """
@@ -294,8 +294,38 @@ def test_killed_before_anybody_was_told_of_its_child_nothing_is_left(tmp_path: P
     words = ["rehearse", "--etcd-dir", str(slow), str(written(tmp_path, REAL[NEWEST]))]
     done = subprocess.run([sys.executable, "-c", UNTOLD, *words], timeout=GIVE_UP)
     assert done.returncode == -signal.SIGKILL
-    time.sleep(4)
-    assert not list(folder.iterdir()) and not alive(folder)
+    until_nothing_is_left(folder)
+
+
+UNMARKED = """
+import os, signal, subprocess, sys, time
+from etcdtui.children.processes import MARK
+from etcdtui.cli.main import main
+class Starved(subprocess.Popen):
+    def __init__(self, words, **options):
+        if "restore" not in words:
+            return super().__init__(words, **options)
+        mark = options["env"].pop(MARK)
+        late = ["sh", "-c", 'sleep 2; cd /; exec env "$@"', "sh", f"{MARK}={mark}", *words]
+        super().__init__(late, **options)
+        os.kill(os.getpid(), signal.SIGKILL)
+subprocess.Popen = Starved
+sys.exit(main(sys.argv[1:]))
+"""
+
+
+def test_killed_before_its_child_shows_the_mark_nothing_is_left(tmp_path: Path, folder: Path) -> None:
+    """The mark comes with exec, which a busy machine delays."""
+    words = ["rehearse", "--etcd-dir", str(FOUND[NEWEST]), str(written(tmp_path, REAL[NEWEST]))]
+    done = subprocess.run([sys.executable, "-c", UNMARKED, *words], timeout=GIVE_UP)
+    assert done.returncode == -signal.SIGKILL
+    until_nothing_is_left(folder)
+
+
+def until_nothing_is_left(folder: Path) -> None:
+    """First every process has ended, the reaper too: one that still runs could write again."""
+    until(lambda: not alive(folder) and not carrying(f"TMPDIR={folder}"))
+    assert not list(folder.iterdir())
 
 
 def alive(folder: Path) -> list[str]:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.children import processes
-from tests.waiting import GIVE_UP, HANGS
+from tests.waiting import GIVE_UP, HANGS, until
 
 
 @pytest.mark.skipif(not Path("/proc/self/stat").exists(), reason="this system has no /proc")
@@ -21,7 +21,7 @@ def test_they_are_found_without_ps(tmp_path, monkeypatch):
         monkeypatch.setenv("PATH", str(tmp_path))
         try:
             assert child.pid in processes.family([os.getpid()])
-            assert processes.carrying(mark, "HOME=/a folder/") == [child.pid]
+            assert until(lambda: processes.carrying(mark, "HOME=/a folder/")) == [child.pid]
             assert processes.carrying(mark, "HOME=/elsewhere/") == []
             assert not processes.wait_gone([child.pid], 0)
         finally:
