@@ -69,9 +69,13 @@ def killed(lab: Lab, *words: str) -> None:
     argv = [sys.executable, "-m", "etcdtui", *words, "--config", str(lab.config)]
     with subprocess.Popen(argv, stdout=subprocess.PIPE, text=True) as process:
         assert process.stdout is not None
-        told = next((line for line in process.stdout if line.startswith(StepState.RUNNING.value)), "")
-        process.kill()
-    assert told, "it never began"
+        said = ""
+        for line in process.stdout:
+            if line.startswith(StepState.RUNNING.value):
+                process.kill()
+                return
+            said += line
+    raise AssertionError(f"it never began: {said}")
 
 
 def resumed(lab: Lab) -> str:

@@ -65,13 +65,18 @@ def diagnosed(watch: Watched) -> Examination:
     return examine(watch.cluster.view(), member, probe)
 
 
+def stuck_by_its_log(found: Examination) -> bool:
+    """Before etcd says what it waits for it is only silent, and on a busy host that allows no repair."""
+    return found.cause is Cause.HUNG and "hangs in its start" in found.sentence
+
+
 def ailing(watch: Watched, trouble: str) -> None:
     """Hurt the member, and wait until that is seen."""
     watch.lab.do(trouble, M3)
     if trouble in DOWN | STUCK:
         watch.until(lambda seen: not seen.member(M3).well)
     if trouble in STUCK:
-        until(lambda: diagnosed(watch).cause is Cause.HUNG, lambda: diagnosed(watch).sentence)
+        until(lambda: stuck_by_its_log(diagnosed(watch)), lambda: diagnosed(watch).sentence)
     if trouble in JOINING:
         watch.until(lambda seen: any(finding.key == "csrs" for finding in seen.findings))
     if trouble in EARLY:
