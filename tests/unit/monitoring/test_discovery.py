@@ -114,7 +114,7 @@ def test_remembered_members_are_shown_until_a_member_tells_newer_ones(start: Sta
     first._watched.members_told(LISTED, True)
     first.close()
     again, _ = start(ClusterConfig("prod", hosts=(Host("m1", "10.0.0.1"),)))
-    view = again.wait(lambda v: v.members.value is not None, GIVE_UP)
+    view = again.wait(lambda v: v.members.value is not None and len(v.endpoints) >= 3, GIVE_UP)
     assert view.members.value is not None and view.members.value.members == LISTED.members
     assert len(view.endpoints) == 3
 
