@@ -5,8 +5,10 @@ from __future__ import annotations
 import functools
 import gc
 import os
+import ssl
 import sys
 import time
+import traceback
 from collections.abc import Iterator
 
 import pytest
@@ -28,6 +30,20 @@ gc.set_threshold(50_000)
 
 ENDS = "ETCDTUI_TESTS_END"  # for the workers, which start later
 LEFT_OUT = "left out: the time was over"
+
+
+def _wrap_or_close(*args, _wrap=ssl.SSLContext.wrap_socket, **options):
+    """Python leaks a socket that was reset before its handshake; the warning would fail some later test."""
+    try:
+        return _wrap(*args, **options)
+    except ConnectionError as error:
+        for frame, _ in traceback.walk_tb(error.__traceback__.tb_next):
+            if isinstance(leaked := frame.f_locals.get("self"), ssl.SSLSocket):
+                leaked.close()
+        raise
+
+
+ssl.SSLContext.wrap_socket = _wrap_or_close
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

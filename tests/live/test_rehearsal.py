@@ -298,7 +298,7 @@ def test_killed_before_anybody_was_told_of_its_child_nothing_is_left(tmp_path: P
 
 
 UNMARKED = """
-import os, signal, subprocess, sys, time
+import os, signal, subprocess, sys
 from etcdtui.children.processes import MARK
 from etcdtui.cli.main import main
 class Starved(subprocess.Popen):
