@@ -1,0 +1,146 @@
+"""The replacement of masternode3, and the removal of a surplus member: what must make each step refuse."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdtui.model.cluster.view import EndpointView
+from etcdtui.model.diagnosis.probe import Page, Probe
+from etcdtui.model.readings import Reading
+from etcdtui.openshift.machines import MACHINES
+from etcdtui.procedures.engine.procedure import Step
+from etcdtui.procedures.states import Action
+from tests.replacing import NEW, FakeApi, Situation, one_down, tried
+from tests.support.prechecks.scene import Scene, fail_second_member, make_read_only
+from tests.views import NOW, api, endpoint, gone, healthy, host, member
+
+NEW_ETCD = "3.6.11"
+
+
+def change_status(one: EndpointView, **changes: object) -> EndpointView:
+    return replace(one, status=replace(one.status, value=replace(one.status.value, **changes)))
+
+
+def fail_second_of_five(scene: Scene) -> None:
+    scene.set_endpoint(change_status(gone(2), version=NEW_ETCD))
+
+
+def swap_cluster(scene: Scene) -> None:
+    scene.change_view(members=Reading(replace(scene.world.shown.members.value, cluster_id=0xC2), NOW))
+    for one in scene.world.shown.endpoints:
+        scene.set_endpoint(change_status(one, cluster_id=0xC2))
+
+
+def answer_probe(scene: Scene) -> None:
+    answered = replace(tried("masternode2", answered=True), health=Page(200))
+    scene.world.seen = Probe(tries=(tried("masternode1"), answered), took=0.1)
+
+
+def break_etcdctl_host(scene: Scene) -> None:
+    scene.world.refuses["true"] = "fork: Cannot allocate memory"
+
+
+def swap_machine(scene: Scene) -> None:
+    scene.change_view(hosts=(host(1), host(2), host(3, node="masternode7", facts=host(7).facts)))
+
+
+def restart_etcd(scene: Scene) -> None:
+    scene.world.lying.add("running")
+
+
+def put_manifest_back(scene: Scene) -> None:
+    scene.world.lying.add("manifest")
+
+
+def silence_crictl(scene: Scene) -> None:
+    scene.world.lying.add("no-runtime")
+
+
+def mount_data_folder(scene: Scene) -> None:
+    scene.world.lying.add("apart")
+
+
+def reassign_machine(scene: Scene) -> None:
+    scene.world.api_.objects[f"{MACHINES}/prod-master-2"]["status"]["nodeRef"]["name"] = "masternode2"
+
+
+def rejoin_member(scene: Scene) -> None:
+    scene.world.set_members([*scene.world.members, member(3, id=NEW)])
+
+
+def add_other_learner(scene: Scene) -> None:
+    scene.world.set_members([*scene.world.members, member(7, learner=True)])
+
+
+def expect_more_nodes(scene: Scene) -> None:
+    scene.change_view(api=api(word=None, replicas=5))
+
+
+MAY_GO = (swap_cluster, answer_probe, make_read_only, fail_second_member)
+
+REMOVAL = {
+    "state": (make_read_only, fail_second_member),
+    "right one": MAY_GO,
+    "remove": (*MAY_GO, break_etcdctl_host),
+}
+LOST_MACHINE = REMOVAL | {"machine old": (swap_cluster, reassign_machine, rejoin_member)}
+CRASHING = REMOVAL | {
+    "stop": (*MAY_GO, swap_machine),
+    "aside": (swap_machine, restart_etcd, put_manifest_back, silence_crictl, mount_data_folder),
+}
+SURPLUS = REMOVAL | {key: (*REMOVAL[key], expect_more_nodes) for key in ("right one", "remove")}
+WITHOUT_OPERATOR = {
+    "state": (make_read_only,),
+    "right one": (swap_cluster, answer_probe, make_read_only),
+    "remove": (swap_cluster, answer_probe, make_read_only, break_etcdctl_host),
+    "add": (swap_cluster, fail_second_of_five, add_other_learner),
+    "promote": (fail_second_of_five,),
+}
+
+
+class Replacement(Scene):
+    def apply(self, step: Step) -> None:
+        if step.action is Action.COMMAND:
+            self.world.run(step.host, step.argv)
+
+
+class ReplaceLostMachine(Replacement):
+    faults = LOST_MACHINE
+
+    def __init__(self) -> None:
+        self.world = Situation()
+        self.steps = self.world.plan().steps
+
+
+class ReplaceCrashingMember(Replacement):
+    faults = CRASHING
+
+    def __init__(self) -> None:
+        self.world = Situation(one_down(crashing=True))
+        self.steps = self.world.plan().steps
+
+
+class RemoveSurplusMember(Replacement):
+    faults = SURPLUS
+
+    def __init__(self) -> None:
+        self.world = Situation(healthy(api=api(word=None)))
+        self.world.set_members([*self.world.members, member(4, name="etcd-bootstrap")])
+        self.set_endpoint(gone(4))
+        self.steps = self.world.plan(member(4).id).steps
+
+
+class ReplaceWithoutOperator(Replacement):
+    """Five members of an etcd that would add a learner although another member has failed."""
+
+    faults = WITHOUT_OPERATOR
+
+    def __init__(self) -> None:
+        self.world = Situation(one_down(api=Reading(), api_configured=False), FakeApi())
+        self.world.set_members([member(n) for n in range(1, 6)])
+        for n in (1, 2, 4, 5):
+            self.set_endpoint(change_status(endpoint(n), version=NEW_ETCD))
+        self.steps = self.world.plan().steps
+
+
+SCENES = (ReplaceLostMachine, ReplaceCrashingMember, RemoveSurplusMember, ReplaceWithoutOperator)

@@ -1,0 +1,121 @@
+"""One step of a real plan, in a fake cluster that is ready for it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from fnmatch import fnmatchcase
+from pathlib import Path
+from typing import Any
+
+from etcdtui.errors import EtcdTuiError
+from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.model.cluster.view import EndpointView
+from etcdtui.procedures.engine.procedure import Check, Event, Finished, Step, StepChanged, UserAnswer
+from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.states import Choice
+from etcdtui.remote.runner import Completed
+from tests.procedures import FakeJobs, Human, go, procedure, run
+from tests.views import gone
+
+
+class Scene:
+    """A plan and its cluster. ``faults``: by a pattern of step keys, what must make those steps refuse."""
+
+    world: Any
+    steps: Sequence[Step]
+    step: Step
+    faults: Mapping[str, Sequence[Callable[[Any], None]]]
+
+    def list_faults(self, key: str) -> list[Callable[[Any], None]]:
+        return [fault for keys, faults in self.faults.items() if fnmatchcase(key, keys) for fault in faults]
+
+    def advance_to(self, key: str) -> Scene:
+        """Leave the cluster as the steps before this one would."""
+        for step in self.steps:
+            if step.key == key:
+                self.step = step
+                return self
+            self.apply(step)
+        raise KeyError(key)
+
+    def apply(self, step: Step) -> None:
+        """Give the cluster the effect of a step, without the engine."""
+
+    def change_view(self, **changes: object) -> None:
+        self.world.shown = replace(self.world.shown, **changes)
+
+    def set_endpoint(self, endpoint: EndpointView) -> None:
+        others = (one for one in self.world.shown.endpoints if one.url != endpoint.url)
+        self.change_view(endpoints=(*others, endpoint))
+
+    def find_refusing_prechecks(self) -> list[int]:
+        """The positions of all that refuse; the engine stops at the first."""
+        return [position for position, check in enumerate(self.step.prechecks) if not self._passes(check)]
+
+    def _passes(self, check: Check) -> bool:
+        try:
+            return check(self.world).allowed
+        except EtcdTuiError:
+            return False
+
+    def run_step(self, journal: Path) -> tuple[Finished, bool]:
+        """Run the step alone, with every question confirmed; also returns whether its action was started.
+
+        The action is recorded and not carried out, so its result is not waited for.
+        """
+        started: list[object] = []
+        jobs, find_runner = FakeJobs(needs=0), self.world.runner
+
+        def work(world: object, report: object) -> CheckResult:
+            started.append(self.step.work)
+            return CheckResult(True, "Done.")
+
+        step = replace(self.step, work=self.step.work and work, verify=None, watch=None)
+        self.world.runner = lambda host: _Interceptor(host, find_runner(host), step.argv, started)
+        finished, _ = run(procedure(step), Journal(journal), world=self.world, jobs=jobs, human=Confirmer())
+        return finished, bool(started or jobs.begun)
+
+
+@dataclass
+class _Interceptor:
+    """A runner that records one command, and passes on all others."""
+
+    host: str
+    runner: Any
+    command: tuple[str, ...]
+    started: list[object]
+
+    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> Completed:
+        if tuple(argv) != self.command:
+            return self.runner.run(argv, timeout=timeout, stdin=stdin)
+        self.started.append(argv)
+        return Completed(self.command, 0, b"", b"")
+
+
+class Confirmer(Human):
+    """Confirms every gate, and stops at any other question."""
+
+    def __call__(self, event: Event) -> None:
+        if isinstance(event, StepChanged) and event.choices:
+            self.answers.append(go(event.gate.phrase) if event.gate else UserAnswer(Choice.STOP))
+        super().__call__(event)
+
+
+def confirm_after(change: Callable[[], object]) -> Human:
+    """Confirms the first gate after ``change`` has happened, and stops at the next question."""
+
+    def answer() -> None:
+        change()
+        human.engine.answer(go(human.questions[0].gate.phrase))
+
+    human = Human(answer, UserAnswer(Choice.STOP))
+    return human
+
+
+def make_read_only(scene: Scene) -> None:
+    scene.change_view(read_only=True)
+
+
+def fail_second_member(scene: Scene) -> None:
+    scene.set_endpoint(gone(2))

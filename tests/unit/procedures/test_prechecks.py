@@ -1,0 +1,93 @@
+"""Every precheck has a fault that it alone refuses, so that dropping it fails a test.
+
+The tables of faults are in ``tests/support/prechecks``. A new precheck needs a fault there; a new plan, or a
+step that no plan there has, needs a scene.
+"""
+
+import ast
+import inspect
+from fnmatch import fnmatchcase
+from pathlib import Path
+
+import pytest
+
+from etcdtui import procedures
+from etcdtui.procedures.engine.procedure import Step
+from etcdtui.procedures.states import Action, Ending
+from tests.support.prechecks import repair, replacement, restore, routine
+
+SCENES = (*restore.SCENES, *replacement.SCENES, *repair.SCENES, *routine.SCENES)
+SOURCE = Path(procedures.__path__[0])
+ACTIONS = {Action.COMMAND, Action.JOB, Action.WORK}
+REPORTING = {"watchers", "ovn by hand", "next"}  # steps that run nothing, and whose precheck makes a report
+TESTED_ELSEWHERE = ("repair/defragment_*", "repair/nospace_*")
+
+PLANS = {make: make() for make in SCENES}
+STEPS = [
+    (make, step.key)
+    for make, scene in PLANS.items()
+    for step in scene.steps
+    if scene.list_faults(step.key) or (step.prechecks and (step.changes or step.key not in REPORTING))
+]
+ROWS = [(make, key, fault) for make, key in STEPS for fault in PLANS[make].list_faults(key)]
+
+
+@pytest.mark.parametrize(("make", "key", "fault"), ROWS)
+def test_step_is_refused_after_a_fault(make, key, fault, tmp_path):
+    scene = make().advance_to(key)
+    fault(scene)
+    finished, started = scene.run_step(tmp_path)
+    assert not started
+    assert finished.ending is Ending.REFUSED, finished.sentence
+
+
+@pytest.mark.parametrize(("make", "key"), STEPS)
+def test_step_runs_without_a_fault(make, key, tmp_path):
+    scene = make().advance_to(key)
+    finished, started = scene.run_step(tmp_path)
+    assert finished.ending is Ending.DONE, finished.sentence
+    assert started == (scene.step.action in ACTIONS)
+
+
+@pytest.mark.parametrize(("make", "key"), STEPS)
+def test_every_precheck_alone_refuses_some_fault(make, key):
+    refusals = []
+    for fault in PLANS[make].list_faults(key):
+        scene = make().advance_to(key)
+        fault(scene)
+        refusals.append(scene.find_refusing_prechecks())
+    prechecks = make().advance_to(key).step.prechecks
+    untested = {position: check for position, check in enumerate(prechecks) if [position] not in refusals}
+    assert not untested, f"add a fault to {make.__module__}"
+
+
+def test_every_row_names_a_planned_step():
+    for scene in PLANS.values():
+        keys = [step.key for other in PLANS.values() if other.faults is scene.faults for step in other.steps]
+        assert not [row for row in scene.faults if not any(fnmatchcase(key, row) for key in keys)]
+
+
+def find_calls_with_prechecks():
+    for path in SOURCE.rglob("*.py"):
+        text = path.read_text("utf-8")
+        if "prechecks" in text and not any(map(path.match, TESTED_ELSEWHERE)):
+            for call in ast.walk(ast.parse(text)):
+                if isinstance(call, ast.Call) and any(word.arg == "prechecks" for word in call.keywords):
+                    yield str(path), call.lineno
+
+
+def test_every_step_with_prechecks_in_the_source_is_in_a_scene(monkeypatch):
+    callers, initialise = set(), Step.__init__
+
+    def record_callers(*arguments, **fields):
+        frame = inspect.currentframe()
+        while frame := frame.f_back:
+            callers.add((frame.f_code.co_filename, frame.f_lineno))
+        initialise(*arguments, **fields)
+
+    monkeypatch.setattr(Step, "__init__", record_callers)
+    for make in SCENES:
+        make()
+    calls = set(find_calls_with_prechecks())
+    assert calls
+    assert not calls - callers
