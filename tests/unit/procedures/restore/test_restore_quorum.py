@@ -133,7 +133,7 @@ def test_no_step_speaks_of_a_backup_from_which_nothing_is_restored() -> None:
     made = plan(seen(900, 950, 900))
     told = {step.key: f"{step.why} {step.alternatives}".replace("etcd-backup", "") for step in made.steps}
     assert [key for key, said in told.items() if "the backup" in said or "cluster-backup" in said] == []
-    assert "deletes the one before" not in told["safe"], "quorum-restore.sh keeps no copy"
+    assert "script" not in told["safe"], "quorum-restore.sh keeps no copy"
 
 
 def test_a_cluster_with_its_quorum_needs_none() -> None:

@@ -38,7 +38,7 @@ def test_a_longer_one_says_what_runs_what_crictl_says_and_the_ways_out(place: Pl
     assert "waited 45 s for the container etcd to stop, usually it is up to 10 s" in found.alarm
     assert "it still runs (crictl: 0123456789abcdef Running etcd)" in found.alarm
     assert "sudo crictl stop ID" in found.alarm
-    assert found.about == "etcd" and "lies there again" not in found.alarm
+    assert found.about == "etcd" and "etcd-pod.yaml" not in found.alarm
 
 
 def test_a_manifest_that_somebody_put_back_is_the_reason(place: Place) -> None:
