@@ -29,6 +29,7 @@ from etcdtui.remote.local import LocalRunner
 from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore
 from etcdtui.stores.directory import DirectoryStore
 from tests.procedures import FakeWorld, run
+from tests.support.prechecks.scene import confirm_after
 from tests.unit.model.backups.test_places import SIZE, TAR, manifest
 from tests.views import NOW, healthy, host
 
@@ -286,6 +287,16 @@ def test_what_came_after_the_list_was_shown_stays(world: World, tmp_path: Path) 
     finished, _ = run(made, Journal(tmp_path / "journal"), world=world, human=human)
     assert finished.ending is Ending.DONE
     assert "2026-09-10_020000" in world.left["here"]
+
+
+def test_a_listed_backup_stays_when_newer_ones_vanish_before_the_answer(world: World, tmp_path: Path) -> None:
+    def delete_newest() -> None:
+        for path in world.host.glob(f"*{STAMPS[0]}*"):
+            path.unlink()
+
+    made = prune.plan(world.view(), world.backup_locations, procedure_id="prune-1")
+    run(made, Journal(tmp_path / "journal"), world=world, human=confirm_after(delete_newest))
+    assert world.left["host"] == [STAMPS[1]]
 
 
 def test_a_place_that_fails_while_removing_is_told_and_the_rest_goes_on(world: World, tmp_path: Path) -> None:

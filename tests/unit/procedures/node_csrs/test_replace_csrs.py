@@ -21,6 +21,7 @@ from etcdtui.procedures.node_csrs.plan import CsrRequest
 from etcdtui.procedures.states import Choice, Ending
 from tests.procedures import Human, go, plan_of, run
 from tests.replacing import FakeApi, Situation, willing
+from tests.support.prechecks.scene import confirm_after
 
 
 def asked(api: FakeApi, name: str, node: str, requestor: str = BOOTSTRAPPER) -> None:
@@ -149,3 +150,39 @@ def test_an_approval_whose_answer_was_lost_is_told(tmp_path: Path, monkeypatch: 
     finished, _ = run(plan_of(CsrRequest(), world), Journal(tmp_path), go(), world=world)
     assert (finished.ending, lost) == (Ending.DONE, [])
     assert finished.sentence.startswith("Approved: csr-ours.") and finished.next_steps
+
+
+def make_pending_request() -> Situation:
+    world = Situation()
+    world.api_.objects[f"{NODES}/masternode3"] = {"metadata": {"name": "masternode3"}, "status": {}}
+    asked(world.api_, "csr-ours", "masternode3")
+    return world
+
+
+def recreate_request(api: FakeApi) -> None:
+    api.objects[f"{V1}/csr-ours"]["metadata"]["uid"] = "another"
+
+
+def deny_request(api: FakeApi) -> None:
+    api.objects[f"{V1}/csr-ours"]["status"] = {"conditions": [{"type": "Denied", "status": "True"}]}
+
+
+def delete_node(api: FakeApi) -> None:
+    del api.objects[f"{NODES}/masternode3"]
+
+
+@pytest.mark.parametrize("fault", [recreate_request, deny_request, delete_node])
+def test_request_is_not_approved_after_a_change_at_the_gate(fault: Any, tmp_path: Path) -> None:
+    world = make_pending_request()
+    human = confirm_after(lambda: fault(world.api_))
+    run(plan_of(CsrRequest(), world), Journal(tmp_path), world=world, human=human)
+    assert human.questions and world.api_.wrote == []
+
+
+@pytest.mark.parametrize("fault", [recreate_request, deny_request, delete_node])
+def test_request_is_not_approved_after_a_change_during_another_approval(fault: Any, tmp_path: Path) -> None:
+    world = make_pending_request()
+    asked(world.api_, "csr-first", "masternode3")
+    world.api_.on_write = lambda verb, path: fault(world.api_)
+    run(plan_of(CsrRequest(), world), Journal(tmp_path), go(), UserAnswer(Choice.STOP), world=world)
+    assert world.api_.wrote == [("put", "csr-first")]

@@ -1,0 +1,53 @@
+"""Steps that delete objects of the API read them again after the confirmation, however quickly it came."""
+
+from dataclasses import replace
+from math import inf
+
+import pytest
+
+from etcdtui.openshift.api_objects import NODES
+from etcdtui.openshift.machines import MACHINES
+from etcdtui.openshift.operators import SECRETS
+from etcdtui.procedures.journal.writer import Journal
+from tests.procedures import QUICK, procedure, run
+from tests.replacing import SECRET_NAMES, FakeApi, Situation
+from tests.support.prechecks.replacement import ReplaceLostMachine, reassign_machine, rejoin_member
+from tests.support.prechecks.scene import confirm_after
+
+
+def list_deleted_after(change, step, world, journal):
+    """Run the step alone, with a change at its gate. The engine does not repeat the prechecks."""
+    human = confirm_after(change)
+    run(procedure(step), Journal(journal), world=world, human=human, pace=replace(QUICK, stale=inf))
+    assert human.questions[0].gate
+    return [name for verb, name in world.api_.wrote if verb == "delete"]
+
+
+def recreate_machine(scene):
+    scene.world.api_.objects[f"{MACHINES}/prod-master-2"]["metadata"]["uid"] = "another"
+
+
+@pytest.mark.parametrize("fault", [reassign_machine, rejoin_member, recreate_machine])
+def test_machine_is_kept_after_a_change_at_the_gate(fault, tmp_path):
+    scene = ReplaceLostMachine().advance_to("machine old")
+    assert list_deleted_after(lambda: fault(scene), scene.step, scene.world, tmp_path) == []
+    assert f"{MACHINES}/prod-master-2" in scene.world.api_.objects
+
+
+def test_secret_is_kept_when_it_was_issued_again_at_the_gate(tmp_path):
+    scene = ReplaceLostMachine().advance_to("secrets")
+    metadata = scene.world.api_.objects[f"{SECRETS}/{SECRET_NAMES[0]}"]["metadata"]
+    deleted = list_deleted_after(lambda: metadata.update(uid="another"), scene.step, scene.world, tmp_path)
+    assert sorted(deleted) == SECRET_NAMES[1:]
+
+
+@pytest.mark.parametrize(("ready", "deleted"), [("True", []), ("False", ["masternode3"])])
+def test_old_node_is_deleted_unless_it_became_ready_at_the_gate(ready, deleted, tmp_path):
+    world = Situation(objects=FakeApi.openshift(machines=False))
+    condition = {"type": "Ready", "status": "Unknown"}
+    world.api_.objects[f"{NODES}/masternode3"] = {
+        "metadata": {"name": "masternode3", "uid": "3", "labels": {"node-role.kubernetes.io/master": ""}},
+        "status": {"conditions": [condition]},
+    }
+    step = world.plan().step("old node")
+    assert list_deleted_after(lambda: condition.update(status=ready), step, world, tmp_path) == deleted
