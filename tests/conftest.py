@@ -1,4 +1,4 @@
-"""Settings for slow machines, and `--minutes N`: later tests are skipped and listed at the end."""
+"""Settings for slow machines."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ import gc
 import os
 import ssl
 import sys
-import time
 import traceback
 from collections.abc import Iterator
 
@@ -28,9 +27,6 @@ os.fsync = lambda descriptor: None
 # Drawing makes many short-lived objects: by default the collector takes an eighth of a screen test's time.
 gc.set_threshold(50_000)
 
-ENDS = "ETCDTUI_TESTS_END"  # for the workers, which start later
-LEFT_OUT = "left out: the time was over"
-
 
 def _wrap_or_close(*args, _wrap=ssl.SSLContext.wrap_socket, **options):
     """Python leaks a socket that was reset before its handshake; the warning would fail some later test."""
@@ -44,16 +40,6 @@ def _wrap_or_close(*args, _wrap=ssl.SSLContext.wrap_socket, **options):
 
 
 ssl.SSLContext.wrap_socket = _wrap_or_close
-
-
-def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--minutes", type=float, help="begin no test after so many minutes")
-
-
-def pytest_configure(config: pytest.Config) -> None:
-    minutes = config.getoption("--minutes")
-    if minutes is not None and not hasattr(config, "workerinput"):
-        os.environ[ENDS] = str(time.time() + 60 * minutes)
 
 
 class LabsBesideOthers(LoadFileScheduling):
@@ -98,17 +84,3 @@ def one_boto() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(session, "create_loader", functools.cache(session.create_loader))
         yield
-
-
-def pytest_runtest_setup() -> None:
-    if time.time() > float(os.environ.get(ENDS, "inf")):
-        pytest.skip(LEFT_OUT)
-
-
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    skipped = terminalreporter.stats.get("skipped", [])
-    names = [report.nodeid for report in skipped if LEFT_OUT in str(report.longrepr)]
-    if names:
-        terminalreporter.section(f"{len(names)} tests {LEFT_OUT}")
-        for name in names:
-            terminalreporter.line(name)

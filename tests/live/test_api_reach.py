@@ -35,7 +35,7 @@ from tests.live.labs import Lab
 from tests.live.watched import Watched, watched
 from tests.waiting import GIVE_UP, until
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.long]
 
 HOST = "masternode2"
 
@@ -156,7 +156,6 @@ def test_what_a_killed_run_left_goes_at_the_next_start(lab: Lab, tmp_path: Path)
         until(lambda: debug_pods(lab) == [])
 
 
-@pytest.mark.long
 def test_two_at_once_have_a_pod_each(watch: Watched, tmp_path: Path) -> None:
     with watched(watch.lab, tmp_path / "other") as other:
         both = [threading.Thread(target=one.cluster.open_host, args=(HOST,)) for one in (watch, other)]
@@ -200,13 +199,7 @@ def step_of(line: str) -> tuple[str, str]:
     return told.get("step", ""), told.get("state", "")
 
 
-LONG = [
-    pytest.param(step, marks=pytest.mark.long) for step in (f"open {HOST}", "verify", "prove", "manifest")
-]
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("phase", ["take", "bring", *LONG])
+@pytest.mark.parametrize("phase", ["take", "bring", f"open {HOST}", "verify", "prove", "manifest"])
 def test_killed_in_any_phase_it_goes_on_and_nothing_stays(watch: Watched, phase: str) -> None:
     with command(watch, "backup", "--host", HOST) as process:
         assert process.stdout is not None
@@ -218,7 +211,6 @@ def test_killed_in_any_phase_it_goes_on_and_nothing_stays(watch: Watched, phase:
     until(lambda: debug_pods(watch.lab) == [])
 
 
-@pytest.mark.long
 def test_the_api_is_started_anew_in_the_middle_of_a_backup(watch: Watched) -> None:
     """After the script, which asks the API itself and refuses without it."""
     with command(watch, "backup", "--host", HOST) as process:

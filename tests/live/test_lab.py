@@ -27,7 +27,7 @@ from etcdtui.lab.control import read
 from tests.live.labs import Lab
 from tests.waiting import GIVE_UP, until
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.long]
 
 OLD_ETCD = Path("/usr/bin") if Path("/usr/bin/etcdctl").exists() else None
 
@@ -272,7 +272,6 @@ def test_a_slow_member_stays_one(labs: Labs) -> None:
     lab.do("fast", "masternode3")
 
 
-@pytest.mark.long
 def test_without_a_quorum_the_api_cannot_read(labs: Labs) -> None:
     lab = labs["builtin"]
     lab.do("stop", "masternode2")

@@ -15,7 +15,7 @@ from tests.live.lab_client import debug_pods
 from tests.live.labs import Lab
 from tests.live.watched import Watched, watched
 
-pytestmark = [pytest.mark.live, pytest.mark.drill]
+pytestmark = [pytest.mark.live, pytest.mark.long]
 
 KEYS = 300
 
@@ -34,6 +34,7 @@ def cluster(
 
 
 @pytest.mark.parametrize("cluster", [Path("/usr/bin")], indirect=True, ids=["etcd 3.4"])
+@pytest.mark.drill
 def test_a_machine_that_is_gone(cluster: Watched, tmp_path: Path) -> None:
     cluster.healthy()
     before = keys_of(cluster)
@@ -59,6 +60,7 @@ def test_a_crash_loop_on_damaged_data(cluster: Watched, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("trouble", ["destroy-node", "damage-data"])
+@pytest.mark.drill
 def test_hosts_without_ssh(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, trouble: str) -> None:
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     with Lab(ssh="none", keys=KEYS, pace=0.3) as lab, watched(lab, tmp_path) as watch:
@@ -70,6 +72,7 @@ def test_hosts_without_ssh(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, trou
         assert debug_pods(lab) == []
 
 
+@pytest.mark.drill
 def test_a_member_that_no_node_needs_is_only_removed(cluster: Watched, tmp_path: Path) -> None:
     cluster.healthy()
     cluster.lab.do("leftover-member")
@@ -79,6 +82,7 @@ def test_a_member_that_no_node_needs_is_only_removed(cluster: Watched, tmp_path:
     assert not {"guard off", "secrets", "host"} & {step.key for step in guided.made.steps}
 
 
+@pytest.mark.drill
 def test_a_bare_metal_machine_is_refused_before_anything_is_deleted(cluster: Watched, tmp_path: Path) -> None:
     cluster.healthy()
     cluster.lab.do("bare-metal")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator
 from itertools import count
 from pathlib import Path
@@ -28,9 +27,9 @@ from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
 from etcdtui.remote.etcd_data import read_position
 from tests.live.labs import Lab
 from tests.live.watched import Watched, watched
-from tests.waiting import GIVE_UP
+from tests.waiting import GIVE_UP, until
 
-pytestmark = [pytest.mark.live, pytest.mark.drill]
+pytestmark = [pytest.mark.live, pytest.mark.long]
 NUMBERS = count(1)
 OLD = Path("/usr/bin")  # etcd 3.4
 
@@ -192,7 +191,7 @@ def test_the_way_back_leads_to_what_was_before_the_restore(
         assert wanted not in keys(cluster)
     operations = Operations(cluster.cluster, tmp_path)
     operations.abandon(operations.interruption(made.id), "Everything is put back.")
-    time.sleep(3)  # its lock is lifted meanwhile
+    until(lambda: not any(h.facts.value.lock for h in cluster.cluster.look_again(GIVE_UP).hosts))
     back = restore_undo.plan(
         journal.read(made.id), procedure_id=f"undo-{made.id}", stamp=f"undo-{next(NUMBERS)}"
     )
@@ -204,6 +203,7 @@ def test_the_way_back_leads_to_what_was_before_the_restore(
     assert keys(cluster) == before
 
 
+@pytest.mark.drill
 def test_a_script_that_fails_late_is_gone_on_with(cluster: Watched, tmp_path: Path) -> None:
     cluster.healthy()
     on_etcd(cluster, "put", "/wanted/late", "1")
@@ -226,6 +226,7 @@ def test_a_script_that_fails_late_is_gone_on_with(cluster: Watched, tmp_path: Pa
     assert keys(cluster) == before - {"/wanted/too-late"}
 
 
+@pytest.mark.drill
 def test_left_in_the_middle_of_every_step_it_comes_to_the_same_end(cluster: Watched, tmp_path: Path) -> None:
     cluster.healthy()
     on_etcd(cluster, "put", "/wanted/again", "1")
@@ -250,6 +251,7 @@ def test_left_in_the_middle_of_every_step_it_comes_to_the_same_end(cluster: Watc
     assert keys(cluster) == before - {"/wanted/later"}
 
 
+@pytest.mark.drill
 def test_data_of_stopped_members_is_ranked_from_their_disks(cluster: Watched, tmp_path: Path) -> None:
     cluster.healthy()
     backed_up(cluster, tmp_path)
@@ -274,6 +276,7 @@ def test_data_of_stopped_members_is_ranked_from_their_disks(cluster: Watched, tm
 
 
 @pytest.mark.parametrize("folder", [None, OLD], ids=["new", "old"])
+@pytest.mark.drill
 def test_with_two_masters_off_the_third_is_restored_alone(
     folder: Path | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

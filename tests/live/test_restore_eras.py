@@ -23,7 +23,7 @@ from tests.live.test_restore import Typing, backed_up, keys, on_etcd, planned
 from tests.live.watched import Watched, watched
 from tests.waiting import until
 
-pytestmark = [pytest.mark.live, pytest.mark.drill]
+pytestmark = [pytest.mark.live, pytest.mark.long]
 OLD = Path("/usr/bin")  # etcd 3.4
 # Names a folder with an etcd whose restore can raise the revision: 3.5.10 and later.
 NEWER = "ETCDTUI_TEST_NEWER_ETCD"
@@ -48,6 +48,7 @@ def soon_stable(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("case", CASES)
+@pytest.mark.drill
 def test_exactly_the_keys_of_the_backup_are_back_on_three_members(
     case: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -76,6 +77,7 @@ def test_exactly_the_keys_of_the_backup_are_back_on_three_members(
                 sees_what_is_there(lab, anew)
 
 
+@pytest.mark.drill
 def test_pods_that_the_script_forgets_are_put_back_and_the_api_comes(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

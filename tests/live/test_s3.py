@@ -42,6 +42,7 @@ from tests.live.storing import free_port, make_certificate
 MISSING = not all(map(importlib.util.find_spec, ("boto3", "moto", "flask")))
 pytestmark = [
     pytest.mark.live,
+    pytest.mark.long,
     pytest.mark.skipif(MISSING, reason="boto3, moto or flask is not installed"),
     pytest.mark.usefixtures("one_boto"),
 ]

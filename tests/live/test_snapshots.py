@@ -34,7 +34,7 @@ from tests.live.versions import VERSIONS
 from tests.snapshotfiles import mutated, resealed
 from tests.waiting import GIVE_UP
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.long]
 BINARIES = found_binaries()
 CASES = (
     "empty",
@@ -280,7 +280,6 @@ def test_what_restore_refuses_is_refused(taken: Taken, tmp_path: Path) -> None:
         assert not _restores(taken, bad, tmp_path), name
 
 
-@pytest.mark.long
 def test_what_status_and_restore_refuse_is_refused_at_random(taken: Taken, tmp_path: Path) -> None:
     """With a digest that fits, so that etcd's programs look at the structure alone."""
     good, pick, bad = taken.snapshots["few"].read_bytes(), random.Random(11), tmp_path / "bad.db"

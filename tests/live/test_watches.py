@@ -20,7 +20,7 @@ from tests.live.labs import Lab
 from tests.live.reflector import CONFIGMAPS, Reflector, Wire, fresh, key_of
 from tests.waiting import HANGS, soon, until
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.long]
 
 OLD = Path("/usr/bin")
 NODE = "masternode1"

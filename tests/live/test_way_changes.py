@@ -18,7 +18,7 @@ from tests.live.labs import Lab
 from tests.live.watched import watched
 from tests.waiting import until
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.long]
 
 HOST = "masternode2"
 

@@ -29,6 +29,8 @@ from etcdtui.procedures.planning import PlanRequest
 from etcdtui.ui.commands import find_command, unknown
 from tests.waiting import GIVE_UP
 
+pytestmark = pytest.mark.long
+
 SIZES = [(80, 24), (120, 36)]
 WEB = "/kubernetes.io/deployments/prod/web"
 

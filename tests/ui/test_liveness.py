@@ -21,6 +21,8 @@ from etcdtui.model.readings import Reading
 from etcdtui.ui.app import SHORTEST, EtcdTui
 from tests.waiting import SOON, soon
 
+pytestmark = pytest.mark.long
+
 
 async def test_keys_act_while_a_source_hangs() -> None:
     cluster = fakes.FakeCluster(fakes.healthy(), hang=threading.Event())

@@ -6,12 +6,15 @@ import re
 from dataclasses import replace
 
 import fakes
+import pytest
 from driving import Driven, driven
 
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.procedures.engine.procedure import Event, Finished, Progress, Step, StepChanged, UserAnswer
 from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.ui.widgets.item_list import Listing
+
+pytestmark = pytest.mark.long
 
 
 async def opened(it: Driven) -> None:

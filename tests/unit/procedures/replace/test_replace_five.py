@@ -26,6 +26,8 @@ from tests.procedures import CutJournal, Killed, run
 from tests.replacing import FakeApi, Situation, Willing, machine, reply
 from tests.views import NOW, api, endpoint, gone, healthy, host, member, status
 
+pytestmark = pytest.mark.long
+
 FOUR, FIVE = 0xA4, 0xA5
 NAMES = tuple(f"masternode{n}" for n in range(1, 6))
 PHRASES = {

@@ -15,6 +15,8 @@ from tests.procedures import CutJournal, Human, Killed, run
 from tests.replacing import DEAD, FakeApi, Situation, one_down, willing
 from tests.views import NOW
 
+pytestmark = pytest.mark.long
+
 LINES = 140  # more than an uninterrupted run writes
 
 

@@ -28,6 +28,8 @@ from tests.procedures import CutJournal, Killed
 from tests.restoring import OLD, Node, Restoring, Typist, decided
 from tests.views import healthy
 
+pytestmark = pytest.mark.long
+
 STEPS = [
     *(f"stop {pod} masternode2" for pod in PODS),
     "aside masternode2",

@@ -18,6 +18,8 @@ from tests.unit.procedures.restore.test_restore_steps import Place, place
 from tests.unit.procedures.restore.test_restore_undo import carry_out, mark, old_again, script_ran, undo
 from tests.views import NOW
 
+pytestmark = pytest.mark.long
+
 __all__ = ["place"]
 
 STAMPS = ("20260921-143000", "20260922-100000")

@@ -20,6 +20,8 @@ from etcdtui.procedures.restore.steps.moved_files import moved
 from etcdtui.procedures.states import GateKind
 from tests.unit.procedures.restore.test_restore_steps import Host, Place, place
 
+pytestmark = pytest.mark.long
+
 __all__ = ["place"]
 
 OLD = "of before the restore"
