@@ -221,7 +221,7 @@ class Situation(FakeWorld):
             if word in argv:
                 return Completed(argv, 1, b"", said.encode())
         if "etcdtui-lock" in argv:
-            return _good(argv, self._lock(host, argv))
+            return _good(argv, self._lock(host, argv[argv.index("sh") :]))
         if argv == ("true",) or "test" in argv:
             return _good(argv)
         if argv[:2] == ("sudo", "-n") and "etcdtui-state" in argv:

@@ -4,13 +4,16 @@ A job is identified by its id: starting it twice runs it once, so a start whose 
 repeated.
 
 On the host it is a directory DIRECTORY/ID of mode 0700 with: argv (NUL-separated), by, start (seconds since
-1970), pid ("PID TOKEN"), out, err, and at its end rc ("STATUS SECONDS").
+1970), pid ("PID TOKEN"), out, err, and at its end rc ("STATUS SECONDS"). It is written and read with the
+sudo of the job's command, so that all SSH users and debug pods share one DIRECTORY.
 """
 
 from __future__ import annotations
 
 import re
+import shlex
 import socket
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Literal
 
@@ -21,7 +24,7 @@ from etcdtui.remote.runner import Completed, Runner
 from etcdtui.shell import script
 from etcdtui.text import clean
 
-FOREIGN = 77  # exit code of jobs/common.sh if another user could write to the jobs folder
+FOREIGN = 77  # exit code of jobs/common.sh if an unprivileged user could write to the jobs folder
 
 State = Literal["absent", "running", "ended", "vanished"]
 """absent: never started, or forgotten. vanished: no process, no exit code: killed, or the host restarted."""
@@ -73,13 +76,13 @@ class JobState:
 def start(runner: Runner, job: Job, timeout: float, *, by: str = "") -> Literal["started", "already"]:
     """Start ``job`` unless its record exists. Raises CommandFailed, and what ``Runner.run`` raises."""
     who = " ".join((by or f"{user_name()}@{socket.gethostname()}").split())
-    done = _run(runner, script("jobs/start"), (job.directory, job.id, who, *job.argv), timeout)
+    done = _run(runner, job, "start", (who, *job.argv), timeout)
     words = done.out().split()
     if done.ok and words and words[-1] == "started":
         return "started"
     if done.ok and words and words[-1] == "already":
         return "already"
-    raise _failed(runner, f"the job {job.id} was not started in {job.directory}", done)
+    raise _failed(runner, job, f"the job {job.id} was not started in {job.directory}", done)
 
 
 def look(
@@ -93,12 +96,11 @@ def look(
     """The state of ``job``, with its output from the offsets on.
 
     ``measure`` is a path prefix: the sizes of all files with that prefix, and of those in folders with that
-    prefix, are added up (with the job's own sudo). Raises CommandFailed, UnexpectedOutput, and the errors of
-    ``Runner.run``.
+    prefix, are added up. Raises CommandFailed, UnexpectedOutput, and the errors of ``Runner.run``.
     """
-    arguments = (job.directory, job.id, str(offset_out), str(offset_err), str(BLOCK), measure or "")
-    done = _run(runner, script("jobs/look"), (*arguments, *split_sudo(job.argv)[0]), timeout)
-    line, body = _answer(runner, done, f"the job {job.id} cannot be looked at")
+    arguments = (str(offset_out), str(offset_err), str(BLOCK), measure or "")
+    done = _run(runner, job, "look", arguments, timeout)
+    line, body = _answer(runner, job, done, f"the job {job.id} cannot be looked at")
     try:
         state, status, began, now, end, out, err, more, measured = line
         stdout, stderr = body[: int(out)], body[int(out) : int(out) + int(err)]
@@ -128,54 +130,52 @@ def cancel(runner: Runner, job: Job, timeout: float, *, patience: int = 3) -> Jo
 
     A job that is not running is left as it is. Raises CommandFailed if it survives.
     """
-    arguments = (job.directory, job.id, str(max(1, patience)), *split_sudo(job.argv)[0])
-    done = _run(runner, script("jobs/cancel"), arguments, timeout)
-    (state,), _ = _answer(runner, done, f"the job {job.id} cannot be cancelled")
+    done = _run(runner, job, "cancel", (str(max(1, patience)),), timeout)
+    (state,), _ = _answer(runner, job, done, f"the job {job.id} cannot be cancelled")
     if state == "running":
-        raise _failed(runner, f"the job {job.id} does not end, not even by force", done)
+        raise _failed(runner, job, f"the job {job.id} does not end, not even by force", done)
     return look(runner, job, timeout=timeout)
 
 
 def forget(runner: Runner, job: Job, timeout: float) -> None:
     """Remove the record of a job that does not run. Raises NotAllowed while it runs, and CommandFailed."""
-    done = _run(runner, script("jobs/forget"), (job.directory, job.id), timeout)
-    (state,), _ = _answer(runner, done, f"the record of the job {job.id} cannot be removed")
+    done = _run(runner, job, "forget", (), timeout)
+    (state,), _ = _answer(runner, job, done, f"the record of the job {job.id} cannot be removed")
     if state == "running":
         raise NotAllowed(
             f"The job {job.id} on {runner.host} still runs; its record stays.", "Cancel it first."
         )
 
 
-def failure(done: Completed) -> tuple[str, str]:
+def failure(done: Completed, directory: str) -> tuple[str, str]:
     """Why a script in the jobs folder failed, as a clause, and what to do; for locks, too."""
     stderr = done.err().strip()
     last = clean(stderr.splitlines()[-1]).rstrip(".") if stderr else f"exit code {done.status}"
     if done.status != FOREIGN:
         return last, ""
-    return (
-        f"the folder cannot be trusted, {last}",
-        "Look who made it and remove it, or name another folder in the configuration (jobs, in layout).",
-    )
+    folder = directory.rstrip("/")
+    move = shlex.join(("sudo", "mv", "-T", folder, f"{folder}.untrusted"))
+    return f"{folder} cannot be trusted, {last}", f"Check who made it, then move it away there: {move}"
 
 
-def _run(runner: Runner, script: str, arguments: tuple[str, ...], timeout: float) -> Completed:
-    directory, *others = arguments
+def _run(runner: Runner, job: Job, verb: str, arguments: Sequence[str], timeout: float) -> Completed:
     # With a trailing slash the host would follow a symbolic link instead of checking it.
-    return runner.run(("sh", "-c", script, "etcdtui-job", directory.rstrip("/"), *others), timeout=timeout)
+    words = ("sh", "-c", script(f"jobs/{verb}"), "etcdtui-job", job.directory.rstrip("/"), job.id)
+    return runner.run((*split_sudo(job.argv)[0], *words, *arguments), timeout=timeout)
 
 
-def _answer(runner: Runner, done: Completed, what: str) -> tuple[list[str], bytes]:
+def _answer(runner: Runner, job: Job, done: Completed, what: str) -> tuple[list[str], bytes]:
     """The fields of the marked line and the bytes after it; a login shell may print something before."""
     if not done.ok:
-        raise _failed(runner, what, done)
+        raise _failed(runner, job, what, done)
     if _MARK not in done.stdout:
         raise _unreadable(runner, done)
     line, _, body = done.stdout[done.stdout.index(_MARK) + len(_MARK) :].partition(b"\n")
     return line.decode("ascii", "replace").split(), body
 
 
-def _failed(runner: Runner, what: str, done: Completed) -> CommandFailed:
-    why, hint = failure(done)
+def _failed(runner: Runner, job: Job, what: str, done: Completed) -> CommandFailed:
+    why, hint = failure(done, job.directory)
     return CommandFailed(
         f"On {runner.host} {what}: {why}.",
         hint,

@@ -11,6 +11,8 @@ from enum import StrEnum
 from etcdtui.errors import CommandFailed, ConfigError, UnexpectedOutput
 from etcdtui.model.cluster.lock import STALE, Lock
 from etcdtui.openshift.host import lock_state
+from etcdtui.openshift.paths import Layout
+from etcdtui.remote.command_wrapping import split_sudo
 from etcdtui.remote.jobs import failure
 from etcdtui.remote.runner import Completed, Runner
 from etcdtui.shell import script
@@ -50,31 +52,31 @@ class LockReply:
     lock: Lock | None = None
 
 
-def take(runner: Runner, directory: str, claim: Claim, timeout: float) -> LockReply:
+def take(runner: Runner, layout: Layout, claim: Claim, timeout: float) -> LockReply:
     """TAKEN, MINE or HELD. Raises CommandFailed if no lock can be created, and as ``Runner.run``."""
     rest = lock_state.rest(claim.who, claim.title, claim.cluster)
-    return _ask(runner, script("locks/take"), (directory, claim.run, rest), timeout)
+    return _ask(runner, layout, script("locks/take"), (claim.run, rest), timeout)
 
 
-def refresh(runner: Runner, directory: str, run: str, timeout: float) -> LockReply:
+def refresh(runner: Runner, layout: Layout, run: str, timeout: float) -> LockReply:
     """MINE, HELD or GONE. Raises as ``take``."""
-    return _ask(runner, script("locks/refresh"), (directory, run), timeout)
+    return _ask(runner, layout, script("locks/refresh"), (run,), timeout)
 
 
-def lift(runner: Runner, directory: str, run: str, timeout: float) -> LockReply:
+def lift(runner: Runner, layout: Layout, run: str, timeout: float) -> LockReply:
     """Release the lock of ``run``: GONE, or HELD by another run, whose lock stays. Raises as ``take``."""
-    return _ask(runner, script("locks/lift"), (directory, run), timeout)
+    return _ask(runner, layout, script("locks/lift"), (run,), timeout)
 
 
-def take_over(runner: Runner, directory: str, claim: Claim, theirs: str, timeout: float) -> LockReply:
+def take_over(runner: Runner, layout: Layout, claim: Claim, theirs: str, timeout: float) -> LockReply:
     """Replace the lock of the ended run ``theirs``, so that it is never free. TAKEN, MINE or HELD. Raises as
     ``take``."""
-    return _replace(runner, directory, claim, theirs, "", timeout, "")
+    return _replace(runner, layout, claim, theirs, "", timeout, "")
 
 
 def break_stale(
     runner: Runner,
-    directory: str,
+    layout: Layout,
     claim: Claim,
     theirs: str,
     reason: str,
@@ -83,24 +85,28 @@ def break_stale(
 ) -> LockReply:
     """Replace the lock of the run ``theirs``, if it still exists and is still stale; the new one records
     ``reason``. TAKEN, MINE or HELD. Raises as ``take``."""
-    return _replace(runner, directory, claim, theirs, reason, timeout, str(int(stale)))
+    return _replace(runner, layout, claim, theirs, reason, timeout, str(int(stale)))
 
 
 def _replace(
-    runner: Runner, directory: str, claim: Claim, theirs: str, reason: str, timeout: float, stale: str
+    runner: Runner, layout: Layout, claim: Claim, theirs: str, reason: str, timeout: float, stale: str
 ) -> LockReply:
     if theirs and not lock_state.RUN.match(theirs):
         raise ConfigError(f"{theirs!r} is no name of a run.")
     rest = lock_state.rest(claim.who, claim.title, claim.cluster, reason)
-    return _ask(runner, script("locks/break"), (directory, claim.run, rest, theirs, stale), timeout)
+    return _ask(runner, layout, script("locks/break"), (claim.run, rest, theirs, stale), timeout)
 
 
-def _ask(runner: Runner, script: str, arguments: tuple[str, ...], timeout: float) -> LockReply:
-    directory, *others = arguments
+def _ask(
+    runner: Runner, layout: Layout, script: str, arguments: tuple[str, ...], timeout: float
+) -> LockReply:
     # With a trailing slash the host would follow a symbolic link instead of checking it.
-    done = runner.run(("sh", "-c", script, "etcdtui-lock", directory.rstrip("/"), *others), timeout=timeout)
+    directory = layout.at(layout.jobs).rstrip("/")
+    # Only a sudo that jobs recognise in their commands: both must use the folder as the same user.
+    sudo, _ = split_sudo(layout.sudo)
+    done = runner.run((*sudo, "sh", "-c", script, "etcdtui-lock", directory, *arguments), timeout=timeout)
     if not done.ok:
-        raise _failed(runner, done)
+        raise _failed(runner, directory, done)
     _, marked, line = done.out().partition(_MARK)
     word, _, stamped = line.partition(" ")
     try:
@@ -112,8 +118,8 @@ def _ask(runner: Runner, script: str, arguments: tuple[str, ...], timeout: float
         ) from exc
 
 
-def _failed(runner: Runner, done: Completed) -> CommandFailed:
-    why, hint = failure(done)
+def _failed(runner: Runner, directory: str, done: Completed) -> CommandFailed:
+    why, hint = failure(done, directory)
     return CommandFailed(
         f"{runner.host} cannot be locked: {why}.",
         hint,

@@ -121,9 +121,8 @@ def locking(watch: Watched, id_: str) -> Procedure:
 
 def test_a_lock_over_ssh_is_seen_and_refuses_the_second(watch: Watched, tmp_path: Path) -> None:
     layout, runner = watch.cluster.layout_of(NODE), watch.cluster.runner(NODE)
-    folder = layout.at(layout.jobs)
     john = Claim("replace-of-john", "john@desk", "Replace masternode1", watch.cluster.name)
-    assert lock.take(runner, folder, john, 10).word is LockResult.TAKEN
+    assert lock.take(runner, layout, john, 10).word is LockResult.TAKEN
     watch.cluster.refresh()
     seen = watch.until(lambda s: any(f.key.startswith("lock-") for f in s.findings))
     finding = seen.finding("lock-replace-of-john")
@@ -131,7 +130,7 @@ def test_a_lock_over_ssh_is_seen_and_refuses_the_second(watch: Watched, tmp_path
     journal = Journal(tmp_path / "journal")
     finished, _ = run(locking(watch, "jane-1"), journal, world=watch.cluster, pace=PACE)  # type: ignore[arg-type]
     assert finished.ending is Ending.REFUSED and "john@desk" in finished.sentence
-    assert lock.lift(runner, folder, john.run, 10).word is LockResult.GONE
+    assert lock.lift(runner, layout, john.run, 10).word is LockResult.GONE
     finished, _ = run(locking(watch, "jane-2"), journal, world=watch.cluster, pace=PACE)  # type: ignore[arg-type]
     assert finished.ending is Ending.DONE
     watch.cluster.refresh()

@@ -161,11 +161,11 @@ def test_nothing_is_repaired_while_somebody_else_changes_the_cluster(cluster: Wa
     cluster.until(lambda s: not s.member(M3).well)
     runner, layout = cluster.cluster.runner(M2), cluster.cluster.layout_of(M2)
     other = lock.Claim("replace-of-anna", "anna@desk", "Replace masternode1", "lab")
-    assert lock.take(runner, layout.at(layout.jobs), other, GIVE_UP).word is lock.LockResult.TAKEN
+    assert lock.take(runner, layout, other, GIVE_UP).word is lock.LockResult.TAKEN
     words = [sys.executable, "-m", "etcdtui", "fix", M3, "--yes", "--config", str(cluster.lab.config)]
     try:
         done = subprocess.run(words, capture_output=True, text=True, timeout=GIVE_UP, check=False)
     finally:
-        lock.lift(runner, layout.at(layout.jobs), other.run, GIVE_UP)
+        lock.lift(runner, layout, other.run, GIVE_UP)
     assert done.returncode == 2 and "anna@desk" in done.stdout, done.stdout + done.stderr
     assert not cluster.look().member(M3).well

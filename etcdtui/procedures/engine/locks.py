@@ -51,6 +51,7 @@ class _Tried:
     host: str = ""
     other: Lock | None = None
     missing: dict[str, str] = field(default_factory=dict)
+    hint: str = ""  # what to do about a missing one
     fresh: bool = False
 
 
@@ -87,7 +88,7 @@ class Locks:
             self._refused(step, tried.host, tried.other)
         if not self._mine:
             reasons = " ".join(tried.missing.values()) or "None is known."
-            sentence = f"No host could be locked against a second operator. {reasons}"
+            sentence = f"No host could be locked against a second operator. {reasons} {tried.hint}".strip()
             self._asked(step, sentence, (Choice.RETRY, Choice.STOP))
         if tried.missing != self._missing:
             self._missing = tried.missing
@@ -141,11 +142,12 @@ class Locks:
     def _take_all(self, names: Sequence[str]) -> _Tried:
         fresh: list[str] = []
         missing: dict[str, str] = {}
+        hint = ""
         for name in names:
             try:
                 answer = self._take(name)
             except EtcdTuiError as exc:
-                missing[name] = exc.message
+                missing[name], hint = exc.message, exc.hint or hint
                 continue
             if answer.word is LockResult.HELD:
                 self._lift_all(fresh)
@@ -156,17 +158,17 @@ class Locks:
             if answer.word is LockResult.TAKEN:
                 fresh.append(name)
             self._mine.add(name)
-        return _Tried(missing=missing, fresh=bool(fresh))
+        return _Tried(missing=missing, hint=hint, fresh=bool(fresh))
 
     def _take(self, name: str) -> LockReply:
         with self._hosts:
             if self._over.is_set():  # the user left while the hosts were being locked
                 raise EtcdTuiError("This run has ended.")
             timeout = self._session.pace.answer
-            runner, folder = self._world.runner(name), self._folder(name)
-            answer = lock.take(runner, folder, self._claim, timeout)
+            runner, layout = self._world.runner(name), self._world.layout_of(name)
+            answer = lock.take(runner, layout, self._claim, timeout)
             if answer.word is LockResult.HELD and answer.lock and self._is_left_over(answer.lock):
-                answer = lock.take_over(runner, folder, self._claim, answer.lock.run, timeout)
+                answer = lock.take_over(runner, layout, self._claim, answer.lock.run, timeout)
             return answer
 
     def _is_left_over(self, other: Lock) -> bool:
@@ -192,16 +194,14 @@ class Locks:
     def _show_life(self, name: str) -> None:
         if self._over.is_set():
             return
-        runner, folder, timeout = self._world.runner(name), self._folder(name), self._session.pace.answer
-        if lock.refresh(runner, folder, self._procedure.id, timeout).word is LockResult.GONE:
-            lock.take(runner, folder, self._claim, timeout)  # removed by hand while we are still running
+        runner, layout = self._world.runner(name), self._world.layout_of(name)
+        timeout = self._session.pace.answer
+        if lock.refresh(runner, layout, self._procedure.id, timeout).word is LockResult.GONE:
+            lock.take(runner, layout, self._claim, timeout)  # removed by hand while we are still running
 
     def _lift_all(self, names: Sequence[str]) -> dict[str, str]:
         with self._hosts:
             return _lift(self._world, self._procedure.id, names)
-
-    def _folder(self, name: str) -> str:
-        return _folder(self._world, name)
 
     @property
     def _claim(self) -> Claim:
@@ -270,8 +270,8 @@ class Locks:
         def broken() -> None:
             for name in self._names():
                 with suppress(EtcdTuiError), self._hosts:
-                    runner, folder = self._world.runner(name), self._folder(name)
-                    lock.break_stale(runner, folder, self._claim, other.run, reason, session.pace.answer)
+                    runner, layout = self._world.runner(name), self._world.layout_of(name)
+                    lock.break_stale(runner, layout, self._claim, other.run, reason, session.pace.answer)
 
         session.during(step, broken, "Locking the hosts", cut=False)
 
@@ -282,7 +282,7 @@ def _lift(world: ClusterAccess, run: str, names: Sequence[str]) -> dict[str, str
 
     def lift(name: str) -> None:
         try:
-            lock.lift(world.runner(name), _folder(world, name), run, LIFT)
+            lock.lift(world.runner(name), world.layout_of(name), run, LIFT)
         except EtcdTuiError as exc:
             left[name] = exc.message
 
@@ -292,8 +292,3 @@ def _lift(world: ClusterAccess, run: str, names: Sequence[str]) -> dict[str, str
     for thread in threads:
         thread.join()
     return left
-
-
-def _folder(world: ClusterAccess, name: str) -> str:
-    layout = world.layout_of(name)
-    return layout.at(layout.jobs)

@@ -1,17 +1,15 @@
 # shellcheck shell=sh
-# Arguments: DIRECTORY ID PATIENCE SUDO...
+# Arguments: DIRECTORY ID PATIENCE
 # Terminates the process group, and kills it after PATIENCE seconds. Prints the result.
 . ./common.sh
 
-d=$1; j=$1/$2; patience=$3; shift 3
+d=$1; id=$2; patience=$3
 ours
+j=$d/$id
 state
 if [ "$state" = running ] && [ -n "$pid" ]; then
-  end_it() {
-    "$@" kill -s "$how" -- "-$pid" || "$@" kill -s "$how" "$pid"
-  }
   for how in TERM KILL; do
-    end_it "$@" 2>/dev/null
+    { kill -s "$how" -- "-$pid" || kill -s "$how" "$pid"; } 2>/dev/null
     i=0
     while [ "$i" -lt $((patience * 10)) ]; do
       state

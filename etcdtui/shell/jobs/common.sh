@@ -1,15 +1,23 @@
 # shellcheck shell=sh
-# ours: continues only if the folder $d is missing or nobody else can write to it. A single lstat returns
-# type, mode and owner, so that nothing can change in between. In a sticky parent folder others cannot replace
-# it.
+# ours: continues only if the folder $d is missing, or no unprivileged user can write to it. A single lstat
+# returns type, mode and owner, so that nothing can change in between. In a sticky parent folder others cannot
+# replace it. For a missing one $d becomes a path that cannot exist: anyone could make it the next moment.
+# trusts: whether user $1 is this one, or may run a shell as root anyway. Such a user keeps the folder, because
+# a job that runs under that ID has yet to write its exit code there.
 . ./state.sh
 
+trusts() {
+  me=$(id -u)
+  if [ "$1" = "$me" ]; then return 0; fi
+  [ "$me" = 0 ] || return 1
+  [ "$1" = "${SUDO_UID-}" ] || { owner=$(id -nu "$1") && sudo -n -U "$owner" -l sh; }
+} >/dev/null 2>&1
 ours() {
   set -- $(LC_ALL=C ls -ldn "$d" 2>/dev/null)
   case $1 in
-    '') if [ ! -e "$d" ] && [ ! -L "$d" ]; then return 0; fi; why='it cannot be looked at';;
+    '') if [ ! -e "$d" ] && [ ! -L "$d" ]; then d=/dev/null/missing; return 0; fi; why='it cannot be looked at';;
     l*) why='it is a symbolic link';;
-    d????-??-*) if [ "$3" = "$(id -u)" ]; then return 0; fi; why="it belongs to user $3";;
+    d????-??-*) if trusts "$3"; then return 0; fi; why="it belongs to user $3";;
     d*) why='others may write into it';;
     *) why='it is no folder';;
   esac

@@ -4,7 +4,7 @@
 # wrapper survive the signal that cancel sends to the group; the command gets the default actions.
 . ./common.sh
 
-d=$1; j=$1/$2; by=$3; shift 3
+d=$1; id=$2; by=$3; shift 3
 way=
 for w in setsid perl python3; do if command -v $w >/dev/null 2>&1; then way=$w; break; fi; done
 # Without its own session a job could not be identified, nor cancelled with all its processes.
@@ -12,6 +12,7 @@ if [ -z "$way" ]; then echo 'neither setsid nor perl nor python3 is there to det
 case $d in ?*/*) (umask 077; mkdir -p "${d%/*}") || exit 1;; esac
 said=$(mkdir -m 700 "$d" 2>&1)
 ours
+j=$d/$id
 if [ ! -d "$d" ]; then echo "$said" >&2; exit 1; fi
 if ! mkdir -m 700 "$j" 2>/dev/null; then
   if [ -d "$j" ]; then echo already; exit 0; fi

@@ -5,8 +5,9 @@
 # does not block others for long.
 . ./common.sh
 
-d=$1; id=$2; rest=$3; theirs=$4; stale=$5; f=$d/lock
+d=$1; id=$2; rest=$3; theirs=$4; stale=$5
 ours
+f=$d/lock
 b=$f.breaking
 if ! mkdir "$b" 2>/dev/null; then
   if there; then

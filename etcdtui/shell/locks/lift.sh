@@ -2,8 +2,9 @@
 # Arguments: DIRECTORY ID
 . ./common.sh
 
-d=$1; id=$2; f=$d/lock
+d=$1; id=$2
 ours
+f=$d/lock
 if is "$id" "$f"; then remove "$id"; fi
 if there; then answer held; fi
 answer gone

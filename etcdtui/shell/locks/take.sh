@@ -2,9 +2,10 @@
 # Arguments: DIRECTORY ID REST
 . ./common.sh
 
-d=$1; id=$2; rest=$3; f=$d/lock
+d=$1; id=$2; rest=$3
 case $d in ?*/*) (umask 077; mkdir -p "${d%/*}") || exit 1;; esac
 said=$(mkdir -m 700 "$d" 2>&1)
 ours
+f=$d/lock
 if [ ! -d "$d" ]; then echo "$said" >&2; exit 1; fi
 take

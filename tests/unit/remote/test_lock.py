@@ -65,6 +65,10 @@ def folder(tmp_path: Path) -> str:
     return str(tmp_path / "var" / "etcdtui")
 
 
+def lay_out(folder: str) -> Layout:
+    return Layout(jobs=folder, sudo=())
+
+
 def grow_old(folder: str, seconds: float = STALE + 60) -> None:
     path = Path(folder) / "lock"
     then = time.time() - seconds
@@ -72,8 +76,8 @@ def grow_old(folder: str, seconds: float = STALE + 60) -> None:
 
 
 def test_one_takes_it_and_another_is_told_by_whom(runner: Shell, folder: str) -> None:
-    assert lock.take(runner, folder, JANE, TIME).word is LockResult.TAKEN
-    answer = lock.take(runner, folder, JOHN, TIME)
+    assert lock.take(runner, lay_out(folder), JANE, TIME).word is LockResult.TAKEN
+    answer = lock.take(runner, lay_out(folder), JOHN, TIME)
     assert answer.word is LockResult.HELD
     held = answer.lock
     assert held is not None
@@ -85,88 +89,90 @@ def test_one_takes_it_and_another_is_told_by_whom(runner: Shell, folder: str) ->
 
 
 def test_its_own_run_knows_it_again(runner: Shell, folder: str) -> None:
-    lock.take(runner, folder, JANE, TIME)
+    lock.take(runner, lay_out(folder), JANE, TIME)
     grow_old(folder)
-    answer = lock.take(runner, folder, JANE, TIME)  # after a kill -9, from another process
+    answer = lock.take(runner, lay_out(folder), JANE, TIME)  # after a kill -9, from another process
     assert answer.word is LockResult.MINE
     assert answer.lock is not None and not answer.lock.stale
 
 
 def test_a_run_whose_name_begins_alike_is_another(runner: Shell, folder: str) -> None:
-    lock.take(runner, folder, JANE, TIME)
+    lock.take(runner, lay_out(folder), JANE, TIME)
     longer = Claim(JANE.run + "1", "jane@laptop", "x", "prod")
-    assert lock.take(runner, folder, longer, TIME).word is LockResult.HELD
+    assert lock.take(runner, lay_out(folder), longer, TIME).word is LockResult.HELD
 
 
 def test_signs_of_life(runner: Shell, folder: str) -> None:
-    assert lock.refresh(runner, folder, JANE.run, TIME).word is LockResult.GONE
-    lock.take(runner, folder, JANE, TIME)
+    assert lock.refresh(runner, lay_out(folder), JANE.run, TIME).word is LockResult.GONE
+    lock.take(runner, lay_out(folder), JANE, TIME)
     grow_old(folder)
-    assert lock.refresh(runner, folder, JOHN.run, TIME).word is LockResult.HELD
-    seen = lock.refresh(runner, folder, JANE.run, TIME)
+    assert lock.refresh(runner, lay_out(folder), JOHN.run, TIME).word is LockResult.HELD
+    seen = lock.refresh(runner, lay_out(folder), JANE.run, TIME)
     assert seen.word is LockResult.MINE
     assert seen.lock is not None and seen.lock.silent < 60
 
 
 def test_only_its_owner_lifts_it(runner: Shell, folder: str) -> None:
-    lock.take(runner, folder, JANE, TIME)
-    assert lock.lift(runner, folder, JOHN.run, TIME).word is LockResult.HELD
-    assert lock.lift(runner, folder, JANE.run, TIME).word is LockResult.GONE
-    assert lock.lift(runner, folder, JANE.run, TIME).word is LockResult.GONE
+    lock.take(runner, lay_out(folder), JANE, TIME)
+    assert lock.lift(runner, lay_out(folder), JOHN.run, TIME).word is LockResult.HELD
+    assert lock.lift(runner, lay_out(folder), JANE.run, TIME).word is LockResult.GONE
+    assert lock.lift(runner, lay_out(folder), JANE.run, TIME).word is LockResult.GONE
     assert os.listdir(folder) == []
-    assert lock.take(runner, folder, JOHN, TIME).word is LockResult.TAKEN
+    assert lock.take(runner, lay_out(folder), JOHN, TIME).word is LockResult.TAKEN
 
 
 def test_a_live_lock_is_not_broken(runner: Shell, folder: str) -> None:
-    lock.take(runner, folder, JANE, TIME)
+    lock.take(runner, lay_out(folder), JANE, TIME)
     grow_old(folder, STALE - 60)
-    assert lock.break_stale(runner, folder, JOHN, JANE.run, "in my way", TIME).word is LockResult.HELD
-    assert lock.refresh(runner, folder, JANE.run, TIME).word is LockResult.MINE
+    assert (
+        lock.break_stale(runner, lay_out(folder), JOHN, JANE.run, "in my way", TIME).word is LockResult.HELD
+    )
+    assert lock.refresh(runner, lay_out(folder), JANE.run, TIME).word is LockResult.MINE
 
 
 def test_a_stale_one_is_broken_with_a_reason(runner: Shell, folder: str) -> None:
-    lock.take(runner, folder, JANE, TIME)
+    lock.take(runner, lay_out(folder), JANE, TIME)
     grow_old(folder)
-    answer = lock.break_stale(runner, folder, JOHN, JANE.run, 'Jane\'s laptop "died"', TIME)
+    answer = lock.break_stale(runner, lay_out(folder), JOHN, JANE.run, 'Jane\'s laptop "died"', TIME)
     assert answer.word is LockResult.TAKEN
     assert answer.lock is not None and answer.lock.broke == 'Jane\'s laptop "died"'
-    assert lock.refresh(runner, folder, JANE.run, TIME).word is LockResult.HELD
+    assert lock.refresh(runner, lay_out(folder), JANE.run, TIME).word is LockResult.HELD
     assert os.listdir(folder) == ["lock"]
 
 
 def test_the_lock_of_an_ended_run_passes_on(runner: Shell, folder: str) -> None:
-    lock.take(runner, folder, JANE, TIME)
-    answer = lock.take_over(runner, folder, JOHN, JANE.run, TIME)
+    lock.take(runner, lay_out(folder), JANE, TIME)
+    answer = lock.take_over(runner, lay_out(folder), JOHN, JANE.run, TIME)
     assert answer.word is LockResult.TAKEN
     assert answer.lock is not None and (answer.lock.run, answer.lock.broke) == (JOHN.run, "")
-    assert lock.take_over(runner, folder, JANE, "another", TIME).word is LockResult.HELD
+    assert lock.take_over(runner, lay_out(folder), JANE, "another", TIME).word is LockResult.HELD
     assert os.listdir(folder) == ["lock"]
 
 
 def test_not_another_stale_one_than_was_looked_at(runner: Shell, folder: str) -> None:
-    lock.take(runner, folder, JANE, TIME)
+    lock.take(runner, lay_out(folder), JANE, TIME)
     grow_old(folder)
-    answer = lock.break_stale(runner, folder, JOHN, "replace-of-somebody-else", "why not", TIME)
+    answer = lock.break_stale(runner, lay_out(folder), JOHN, "replace-of-somebody-else", "why not", TIME)
     assert answer.word is LockResult.HELD
     assert answer.lock is not None and answer.lock.run == JANE.run
 
 
 def test_one_that_was_lifted_meanwhile_is_just_taken(runner: Shell, folder: str) -> None:
     os.makedirs(folder, mode=0o700)
-    assert lock.break_stale(runner, folder, JOHN, JANE.run, "x", TIME).word is LockResult.TAKEN
+    assert lock.break_stale(runner, lay_out(folder), JOHN, JANE.run, "x", TIME).word is LockResult.TAKEN
 
 
 @pytest.mark.parametrize("text", ["", "garbage", '{"run": 7}', "\x00\xff"])
 def test_a_lock_that_cannot_be_read_is_one(runner: Shell, folder: str, text: str) -> None:
     os.makedirs(folder, mode=0o700)
     Path(folder, "lock").write_bytes(text.encode("latin-1"))
-    answer = lock.take(runner, folder, JANE, TIME)
+    answer = lock.take(runner, lay_out(folder), JANE, TIME)
     assert answer.word is LockResult.HELD
     assert answer.lock is not None and answer.lock.run == ""
     assert "unreadable lock" in answer.lock.sentence
-    assert lock.break_stale(runner, folder, JANE, "", "nobody's", TIME).word is LockResult.HELD
+    assert lock.break_stale(runner, lay_out(folder), JANE, "", "nobody's", TIME).word is LockResult.HELD
     grow_old(folder)
-    assert lock.break_stale(runner, folder, JANE, "", "nobody's", TIME).word is LockResult.TAKEN
+    assert lock.break_stale(runner, lay_out(folder), JANE, "", "nobody's", TIME).word is LockResult.TAKEN
 
 
 def test_of_many_at_once_one_gets_it(folder: str) -> None:
@@ -175,7 +181,7 @@ def test_of_many_at_once_one_gets_it(folder: str) -> None:
 
     def work(number: int) -> None:
         claim = Claim(f"run-{number}", "jane@laptop", "x", "prod")
-        words.append(lock.take(runner, folder, claim, TIME).word)
+        words.append(lock.take(runner, lay_out(folder), claim, TIME).word)
 
     threads = [threading.Thread(target=work, args=(n,)) for n in range(8)]
     for thread in threads:
@@ -188,19 +194,19 @@ def test_of_many_at_once_one_gets_it(folder: str) -> None:
 
 def test_of_many_who_break_one_gets_it(folder: str) -> None:
     runner = LocalRunner("masternode1")
-    lock.take(runner, folder, JANE, TIME)
+    lock.take(runner, lay_out(folder), JANE, TIME)
     grow_old(folder)
 
     def work(number: int) -> None:
         claim = Claim(f"run-{number}", "john@desk", "x", "prod")
-        lock.break_stale(runner, folder, claim, JANE.run, "x", TIME)
+        lock.break_stale(runner, lay_out(folder), claim, JANE.run, "x", TIME)
 
     threads = [threading.Thread(target=work, args=(n,)) for n in range(6)]
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join()
-    words = [lock.refresh(runner, folder, f"run-{n}", TIME).word for n in range(6)]
+    words = [lock.refresh(runner, lay_out(folder), f"run-{n}", TIME).word for n in range(6)]
     runner.close()
     assert sorted(words) == [LockResult.HELD] * 5 + [LockResult.MINE]
 
@@ -210,17 +216,17 @@ def test_a_folder_of_others_is_not_trusted(runner: Shell, tmp_path: Path) -> Non
     open_to_all.mkdir()
     open_to_all.chmod(0o777)
     with pytest.raises(CommandFailed, match=r"masternode1 cannot be locked: .*others may write into it"):
-        lock.take(runner, str(open_to_all), JANE, TIME)
+        lock.take(runner, lay_out(str(open_to_all)), JANE, TIME)
     link = tmp_path / "link"
     link.symlink_to(tmp_path)
     with pytest.raises(CommandFailed, match="symbolic link"):
-        lock.take(runner, f"{link}/", JANE, TIME)
+        lock.take(runner, lay_out(f"{link}/"), JANE, TIME)
 
 
 def test_nothing_of_a_title_is_run(runner: Shell, folder: str, tmp_path: Path) -> None:
     mark = tmp_path / "ran"
     evil = Claim(JANE.run, f"$(touch {mark})", f"`touch {mark}`'; touch {mark} #%s%n", "prod")
-    answer = lock.take(runner, folder, evil, TIME)
+    answer = lock.take(runner, lay_out(folder), evil, TIME)
     assert answer.lock is not None and answer.lock.title == evil.title
     assert not mark.exists()
     assert json.loads(Path(folder, "lock").read_text())["run"] == JANE.run
@@ -240,7 +246,7 @@ def test_a_host_that_says_something_else(folder: str) -> None:
             return Completed(tuple(argv), 0, b"Welcome to masternode1!\n", b"")
 
     with pytest.raises(UnexpectedOutput, match="masternode1 answered something unreadable"):
-        lock.take(Other("masternode1"), folder, JANE, TIME)
+        lock.take(Other("masternode1"), lay_out(folder), JANE, TIME)
 
 
 @pytest.mark.parametrize("stamped", ["", "x", "1 ", " "])
@@ -265,7 +271,7 @@ class TestSeen:
 
     def test_it_is_seen(self, runner: Shell, tmp_path: Path) -> None:
         assert self.look(runner, tmp_path) is None
-        lock.take(runner, f"{tmp_path}/var/tmp/etcdtui", JANE, TIME)
+        lock.take(runner, lay_out(f"{tmp_path}/var/tmp/etcdtui"), JANE, TIME)
         found = self.look(runner, tmp_path)
         assert found is not None and (found.run, found.who) == (JANE.run, "jane@laptop")
 

@@ -130,7 +130,7 @@ class Hosts(FakeWorld):
 
     def claim(self, host: str, claim: Claim = OTHER, silent: float = 0.0) -> None:
         """Somebody else's lock."""
-        lock.take(self.runner(host), str(self.lock_of(host).parent), claim, 10.0)
+        lock.take(self.runner(host), self.layout_of(host), claim, 10.0)
         then = time.time() - silent
         os.utime(self.lock_of(host), (then, then))
 
@@ -262,8 +262,8 @@ class TestStale:
             for name in NAMES:
                 path = world.lock_of(name)
                 os.utime(path, (0, 0))
-                folder = str(path.parent)
-                lock.break_stale(world.runner(name), folder, OTHER, "replace-of-jane", "nobody there", 10.0)
+                layout = world.layout_of(name)
+                lock.break_stale(world.runner(name), layout, OTHER, "replace-of-jane", "nobody there", 10.0)
             assert human.engine is not None
             human.engine.answer(go())
 
@@ -363,12 +363,12 @@ class TestInterrupted:
         planned = locking(change(world), change(world, "second", gate=CONFIRM))
         run(planned, journal, UserAnswer(Choice.STOP), world=world, pace=PACE)
         journal.abandon("replace-of-jane", "Everything is put back.", NOW)
-        john, folder = LocalRunner("masternode1"), str(world.lock_of("masternode1").parent)
+        john, layout = LocalRunner("masternode1"), world.layout_of("masternode1")
         tries: list[LockResult] = []
 
         def john_tries() -> None:
             if "x" not in world.ran:
-                tries.append(lock.take(john, folder, OTHER, 10.0).word)
+                tries.append(lock.take(john, layout, OTHER, 10.0).word)
 
         world.hosts["masternode1"].then = john_tries
         finished, _ = run(locking(change(world, "x"), id_="other"), journal, world=world, pace=PACE)
@@ -582,3 +582,12 @@ def test_it_shows_signs_of_life_while_a_human_thinks(world: Hosts, journal: Jour
     pace = replace(PACE, alive=0.05)
     finished, _ = run(locking(*steps), journal, human=human, world=world, pace=pace)
     assert (finished.ending, world.locked) == (Ending.DONE, [])
+
+
+def test_a_run_refused_for_untrusted_folders_names_the_way_on(world: Hosts, journal: Journal) -> None:
+    for name in NAMES:
+        world.lock_of(name).parent.mkdir(parents=True)
+        world.lock_of(name).parent.chmod(0o777)
+    finished, _ = run(locking(change(world)), journal, world=world, pace=PACE)
+    assert (finished.ending, world.ran) == (Ending.REFUSED, [])
+    assert finished.sentence.count("sudo mv -T") == 1

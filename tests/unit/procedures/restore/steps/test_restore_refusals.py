@@ -210,7 +210,7 @@ def test_another_operator_at_work_refuses_before_anything_is_done(place: Place, 
     place.world.layout = layout
     runner = LocalRunner("masternode1")
     claim = Claim("replace-of-john", "john@desk", "Replace masternode2", "prod")
-    lock.take(runner, layout.at(layout.jobs), claim, 10.0)
+    lock.take(runner, layout, claim, 10.0)
     change = command_step(host="masternode1", argv=("touch", str(tmp_path / "touched")))
     made = replace(plain(change), locks=True, kind="restore")
     place.world.shown = healthy(hosts=tuple(h for h in healthy().hosts if h.name == "masternode1"))
