@@ -162,7 +162,8 @@ class Console:
             case Progress() if event.measured is not None:
                 self._lines.over(self._progress(event))
             case Finished():
-                self._lines.stay(f"{event.ending.value:<9} {clean(event.sentence, 4000)}")
+                word = "partly" if event.left else event.ending.value
+                self._lines.stay(f"{word:<9} {clean(event.sentence, 4000)}")
                 for words in event.next_steps:
                     self._lines.stay(f"{'next':<9} {clean(words, 1000)}")
             case Output():

@@ -1,6 +1,6 @@
 """Runs a procedure step by step, with a journal entry before each action and questions to the user.
 
-An interrupted run continues where its record ends; no command runs twice.
+An interrupted run continues where its record ends; only a repeatable command may run twice.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ from etcdtui.procedures.journal.reader import JournalError
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Action, Choice, Ending, GateKind, StepState
 from etcdtui.remote.jobs import Job
-from etcdtui.text import clean
+from etcdtui.text import clean, counted, listed
 
 __all__ = ["Engine", "Intervals", "Jobs"]
 
@@ -133,7 +133,7 @@ class _StepSequence:
 
     def _to_its_end(self) -> Finished:
         try:
-            return Finished(Ending.DONE, self._all(), self._procedure.left, self._next_steps())
+            return self._conclude(self._all())
         except EndRun as end:
             return end.finished
         except LeftRunning:
@@ -160,17 +160,27 @@ class _StepSequence:
             past = self._session.history.of(step.key)
             if past.settled and not step.anew:
                 self._session.tell(self._session.settled(step))
-                sentence = past.sentence or sentence
             else:
-                sentence = self._complete(step) or sentence
+                self._complete(step)
+            if past.state is StepState.DONE:
+                sentence = past.sentence or sentence
         self._tidy()
-        return sentence or f"{self._procedure.title}: done."
+        return sentence
+
+    def _conclude(self, sentence: str) -> Finished:
+        """The end after the last step. Skipped steps come first, because that step knows nothing of them."""
+        procedure, left = self._procedure, self._procedure.left
+        skipped = [f"“{s.title}”" for s in procedure.steps if self._checker.context.fact(s.key, "skipped")]
+        if skipped:
+            sentence = f"Not done: {listed(skipped)}. {sentence}".strip()
+            left = left or f"{counted(len(skipped), 'step')} skipped"
+        return Finished(Ending.DONE, sentence or f"{procedure.title}: done.", left, self._next_steps())
 
     def _next_steps(self) -> tuple[str, ...]:
         last = self._session.history.of(self._procedure.steps[-1].key)
         return tuple(map(str, last.facts.get(NEXT_STEPS) or ()))
 
-    def _complete(self, step: Step) -> str:
+    def _complete(self, step: Step) -> None:
         past = self._session.history.of(step.key)
         self._session.begin()
         while True:
@@ -185,10 +195,10 @@ class _StepSequence:
                     self._session.note("attempt", step, number=past.attempt + 1)
             except Skipped as skipped:
                 self._session.change(step, StepState.SKIPPED, skipped.sentence, facts=skipped.facts)
-                return ""
+                return
             else:
                 self._session.change(step, StepState.DONE, found.reason, facts=found.facts)
-                return found.reason
+                return
 
     def _once(self, step: Step, past: StepHistory) -> CheckResult:
         """One attempt at a step. Returns its result or raises a StepOutcome."""
@@ -222,7 +232,7 @@ class _StepSequence:
         if past.announced and step.action in {Action.JOB, Action.WORK}:
             return None  # a job knows its own state, and repeatable work finds what it has already done
         already = self._checker.already(step)
-        if already is None and past.announced and step.already_done is None:
+        if already is None and past.announced and step.already_done is None and not step.repeatable:
             stuck(
                 self._session,
                 step,

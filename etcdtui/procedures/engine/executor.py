@@ -36,9 +36,10 @@ class Executor:
                 f"Waiting for the command on {step.host}",
                 cut=False,
             )
+        except Unreachable as exc:
+            unsure(session, step, f"{exc} Whether the command ran there is unknown.")
         except EtcdTuiError as exc:
-            known = "" if not isinstance(exc, Unreachable) else " Whether the command ran there is unknown."
-            stuck(session, step, f"{exc}{known}")
+            stuck(session, step, str(exc))
         session.output(step, done.out(), stderr=False)
         session.output(step, done.err(), stderr=True)
         session.note("ended", step, status=done.status, stdout=done.out(), stderr=done.err())
@@ -102,7 +103,7 @@ class Executor:
             if exc.begun and step.examine is not None:
                 return follower.gone()
         elif self._session.history.of(step.key).confirmed:
-            unsure(self._session, step, str(exc))
+            unsure(self._session, step, f"{exc} Its command may still run on {step.host}.")
         stuck(self._session, step, str(exc))
 
     def began(self, step: Step, past: StepHistory) -> bool:

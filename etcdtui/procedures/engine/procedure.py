@@ -224,6 +224,7 @@ class Step:
     watch: Watch | None = None  # status of a running JOB
     directory: str = "/var/tmp/etcdtui"  # folder on the host with the record of a JOB
     skippable: bool = True  # False: it can be repeated or stopped at, but not skipped
+    repeatable: bool = False  # a COMMAND that may run again if it is unknown whether it ran
     needs_screen: bool = False  # no rule answers its question, so without the screen the answer is no
     phase: str = ""  # steps of one phase share a line of the plan
     by_hand: tuple[ManualCommand, ...] = ()  # commands of a HUMAN step

@@ -7,7 +7,7 @@ from typing import Any, ClassVar, NoReturn
 
 from etcdtui.procedures.engine.procedure import Failure, Finished, Step, UserAnswer
 from etcdtui.procedures.engine.session import RunSession
-from etcdtui.procedures.states import Choice, Ending, StepState
+from etcdtui.procedures.states import Action, Choice, Ending, StepState
 
 
 class StepOutcome(Exception):
@@ -85,13 +85,12 @@ def stuck(session: RunSession, step: Step, sentence: str) -> NoReturn:
 
 
 def unsure(session: RunSession, step: Step, sentence: str) -> NoReturn:
-    """Ask what to do about a job that may still run. It cannot be skipped, because the next step would run
-    beside it. Raises a StepOutcome."""
-    told = f"{sentence} Its command may still run on {step.host}."
-    answer = session.ask(step, StepState.FAILED, told, (Choice.RETRY, Choice.STOP))
+    """Ask what to do about a command that may still run. It cannot be skipped, because the next step would
+    run beside it. Raises a StepOutcome."""
+    answer = session.ask(step, StepState.FAILED, sentence, (Choice.RETRY, Choice.STOP))
     if answer.choice is Choice.RETRY:
-        raise SameAttempt
-    raise EndRun(Ending.STOPPED, told)
+        raise SameAttempt if step.action is Action.JOB else Retry
+    raise EndRun(Ending.STOPPED, sentence)
 
 
 def examined(session: RunSession, step: Step, found: Failure) -> str:

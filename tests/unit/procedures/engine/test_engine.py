@@ -290,9 +290,10 @@ class TestCommand:
         assert finished.ending is Ending.FAILED
 
     def test_a_dropped_connection_leaves_it_unknown(self, journal: Journal) -> None:
-        _finished, human = run(
+        finished, human = run(
             procedure(command_step()), journal, UserAnswer(Choice.STOP), world=world_with(raises=dropped())
         )
+        assert (finished.ending, human.questions[0].choices) == (Ending.STOPPED, (Choice.RETRY, Choice.STOP))
         assert "Whether the command ran there is unknown" in human.questions[0].sentence
 
     def test_known_failures_are_explained(self, journal: Journal) -> None:

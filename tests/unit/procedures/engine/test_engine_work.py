@@ -89,7 +89,10 @@ def test_skipped_with_a_reason(journal: Journal) -> None:
         journal,
         UserAnswer(Choice.SKIP, "later"),
     )
-    assert (finished.ending, finished.sentence) == (Ending.DONE, "All else is well.")
+    assert (finished.ending, finished.sentence) == (
+        Ending.DONE,
+        "Not done: “Bring it off”. All else is well.",
+    )
 
 
 def test_cancelled_it_stops_and_may_be_resumed(journal: Journal) -> None:
