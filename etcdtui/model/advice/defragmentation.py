@@ -85,7 +85,7 @@ def _reasons(
         name = one.member.label
         if one.member.learner:
             yield f"{name} is a learner and still takes over the data."
-        elif not one.current or not (one.well or (out_of_space and _only_full(one))):
+        elif not one.current or not (one.well or (out_of_space and is_only_full(one))):
             yield f"{name} {in_words(one.state)}."
         elif one.lag is None:
             yield f"how far {name} is behind the leader is not known."
@@ -97,7 +97,8 @@ def _reasons(
     yield from _others_at_work(view)
 
 
-def _only_full(row: MemberHealth) -> bool:
+def is_only_full(row: MemberHealth) -> bool:
+    """Whether the alarm NOSPACE is this member's only trouble."""
     return row.state is MemberState.ALARM and row.status is not None and row.status.alarms == (NOSPACE,)
 
 

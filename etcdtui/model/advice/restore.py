@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Final
 
+from etcdtui.model.advice.defragmentation import NOSPACE, is_only_full
 from etcdtui.model.advice.surplus_member import surplus
 from etcdtui.model.advice.surviving_data import Gap, Survivor, best, gap, rank
 from etcdtui.model.advice.surviving_data import in_words as data_of
@@ -17,6 +18,7 @@ from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.topology import keeper
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.text import listed
 
 ANSWERING: Final = (Level.HEALTHY, Level.DEGRADED)
@@ -129,7 +131,10 @@ def _answer(
         return _without_quorum(health, ranked)
     state = "etcd is healthy" if health.level is Level.HEALTHY else "etcd has quorum"
     unwell = [row for row in health.members if not row.well and not row.member.learner]
-    ways = [_replace(view, row) for row in unwell]
+    ways = [_replace(view, row) for row in unwell if not is_only_full(row)]
+    if full := [row for row in unwell if is_only_full(row)]:
+        how = WriteKey.REPAIR.to(f"end the alarm {NOSPACE}", view.read_only, on=full[0].member.label)
+        ways.append(Alternative("Free space in the database", how))
     if any(one.comparable for one in gaps):
         ways.append(Alternative("If something was deleted, compare a backup with the cluster first"))
     return Need.NO, f"{state}. {_would_lose(view, gaps)}", tuple(ways)

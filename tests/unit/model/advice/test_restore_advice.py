@@ -340,3 +340,15 @@ def test_a_member_is_found_by_its_address_where_the_host_is_called_otherwise() -
     assert found is not None and found.name == "masternode2"
     twice = healthy(hosts=(host(1), alias, replace(host(3), address=alias.address)))
     assert member_of(twice, alias) is None
+
+
+def test_advice_under_nospace_is_to_free_space_and_to_replace_only_a_failed_member() -> None:
+    alarm = ("memberID:161 alarm:NOSPACE ",)
+    full = [endpoint(n, status=Reading(status(n, errors=alarm), NOW - 0.5)) for n in (1, 2, 3)]
+    told = advise(with_endpoints(*full), [], [])
+    assert told.need is Need.NO
+    assert [way.sentence for way in told.ways] == [
+        "Free space in the database. F on masternode1: end the alarm NOSPACE."
+    ]
+    ways = advise(with_endpoints(*full[:2], gone(3)), [], []).ways
+    assert [way.title for way in ways] == ["Repair or replace masternode3", "Free space in the database"]
