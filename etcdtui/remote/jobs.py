@@ -19,6 +19,7 @@ from typing import Literal
 
 from etcdtui.config.user import user_name
 from etcdtui.errors import CommandFailed, ConfigError, NotAllowed, UnexpectedOutput
+from etcdtui.openshift.etcd_pod import is_exec
 from etcdtui.remote.command_wrapping import split_sudo
 from etcdtui.remote.runner import Completed, Runner
 from etcdtui.shell import script
@@ -51,6 +52,8 @@ class Job:
         _check(self.directory)
         if not self.argv:
             raise ConfigError(f"The job {self.id} has no command.")
+        if is_exec(self.argv):  # on the host it would run the node's own oc, which has no kubeconfig
+            raise ConfigError(f"The job {self.id} cannot run on a host: its command is for etcd's pod.")
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,7 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.defragmentation import database_of
+from etcdtui.model.cluster.etcd_versions import defragmentation_defect
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
@@ -22,12 +24,16 @@ from tests.live.watched import Watched, watched
 
 pytestmark = pytest.mark.live
 
-OLD = FOUND[min(FOUND)]
+DEFECTIVE = [folder for version, folder in FOUND.items() if defragmentation_defect(version)]
+SOUND = [folder for folder in FOUND.values() if folder not in DEFECTIVE]
+WAYS = [pytest.param({}, id="ssh"), pytest.param({"ssh": "none"}, id="api", marks=pytest.mark.long)]
 
 
-@pytest.fixture(scope="module")
-def lab() -> Iterator[Lab]:
-    with Lab(etcd_dir=OLD, keys=300) as running:
+@pytest.fixture(params=WAYS)
+def lab(request: pytest.FixtureRequest) -> Iterator[Lab]:
+    if not SOUND:
+        pytest.skip("needs etcd 3.5.6 or newer: run .ci/newer-etcd DIR, and set ETCDTUI_ETCD_DIR")
+    with Lab(etcd_dir=SOUND[-1], keys=300, **request.param) as running:
         yield running
 
 
@@ -36,12 +42,21 @@ def cluster(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterat
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     with watched(lab, tmp_path) as watch:
         yield watch
-        watch.heal()
 
 
 def free(row: MemberHealth) -> bool:
     database = database_of(row)
     return database is not None and database.worthwhile
+
+
+@pytest.mark.skipif(not DEFECTIVE, reason="needs an etcd that a defragmentation can corrupt, such as 3.5.1")
+def test_defragmentation_of_an_etcd_that_it_can_corrupt_is_refused(tmp_path: Path) -> None:
+    with (
+        Lab(etcd_dir=DEFECTIVE[-1], keys=300) as lab,
+        watched(lab, tmp_path) as watch,
+        pytest.raises(NotAllowed, match="a crash during a defragmentation can corrupt it"),
+    ):
+        Operations(watch.cluster, tmp_path).plan(DefragmentRequest(), watch.healthy().view)
 
 
 def test_free_pages_are_given_back_the_leader_last(cluster: Watched, tmp_path: Path) -> None:
@@ -65,9 +80,11 @@ def test_free_pages_are_given_back_the_leader_last(cluster: Watched, tmp_path: P
 
 @pytest.mark.long
 @pytest.mark.parametrize("version", VERSIONS)
-def test_a_full_database_takes_writes_again(version: str, tmp_path: Path) -> None:
-    with Lab(etcd_dir=FOUND[version], keys=300) as lab, watched(lab, tmp_path) as watch:
+@pytest.mark.parametrize("way", WAYS)
+def test_a_full_database_takes_writes_again(version: str, way: dict[str, str], tmp_path: Path) -> None:
+    with Lab(etcd_dir=FOUND[version], keys=300, **way) as lab, watched(lab, tmp_path) as watch:
         lab.do("fill-database")
+        lab.do("deny-pods")  # a genuine API cannot store one now
         seen = watch.until(lambda s: all(r.status and r.status.alarms for r in s.health.members))
         before = keys_of(watch)
         made = Operations(watch.cluster, tmp_path).plan(
@@ -95,11 +112,13 @@ def test_a_killed_defragmentation_is_gone_on_with(
 
 
 @pytest.mark.long
-def test_a_killed_end_of_the_alarm_is_gone_on_with(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_killed_end_of_the_alarm_is_gone_on_with(
+    lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Without the screen, its backup included."""
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
-    with Lab(etcd_dir=OLD, keys=300) as lab, watched(lab, tmp_path) as watch:
+    with watched(lab, tmp_path) as watch:
         lab.do("fill-database")
         watch.until(lambda s: all(r.status and r.status.alarms for r in s.health.members))
         before = keys_of(watch)

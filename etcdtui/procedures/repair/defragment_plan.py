@@ -9,6 +9,7 @@ from etcdtui.errors import EtcdTuiError, NotAllowed, NotFound, NothingToDo
 from etcdtui.model.advice.defragmentation import LEAST_GAIN, database_of, defects, in_turn, may_defragment
 from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.problems import ACCESS
 from etcdtui.openshift.defragmentation import SWITCH, defragments
 from etcdtui.procedures.engine.debug_pods import opening
 from etcdtui.procedures.engine.procedure import ClusterAccess, Gate, Labelled, Procedure, Step
@@ -41,6 +42,9 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str) -> Proce
     health = judge(view)
     databases = {row: database for row in in_turn(health) if (database := database_of(row)) is not None}
     if not databases:
+        for problem in (host.link.problem for host in view.hosts):
+            if problem is not None and problem.fault in ACCESS:
+                raise NotAllowed(f"No member can be defragmented: {problem.message}", problem.hint)
         raise NotAllowed("No member tells the size of its database now.", "See its findings.")
     known = defects(health)
     if known:
@@ -124,5 +128,6 @@ def _procedure(
         reasons,
         summary=gains(turns),
         locks=True,
+        changed=lambda _, history: defragment.tell_progress(turns, history),
         noun="defragmentation",
     )

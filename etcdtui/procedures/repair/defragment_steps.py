@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from typing import Any
 
 from etcdtui.etcd import stderr_causes as causes
@@ -14,14 +14,16 @@ from etcdtui.model.advice.member_return import LAGGING
 from etcdtui.model.cluster.health import MemberHealth, in_words, judge
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.openshift.etcd_pod import is_exec
 from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Step, StepContext
 from etcdtui.procedures.member import leadership
 from etcdtui.procedures.member.leadership import Move
-from etcdtui.procedures.states import Action
+from etcdtui.procedures.states import Action, StepState
 from etcdtui.text import clean, listed, size
 
-LONGEST = "1800s"  # time limit of etcdctl; the member itself continues
+LONGEST = 1800  # seconds of etcdctl's time limit; the member itself continues
 RETURN = 120.0  # seconds for a member to respond and follow again
 
 
@@ -42,6 +44,10 @@ class Turn:
     directory: str
     hand_over: Move | None = None
     led: bool = False
+
+    @property
+    def key(self) -> str:
+        return f"defragment {self.member:x}"
 
     @property
     def database(self) -> DatabaseSize:
@@ -67,7 +73,7 @@ def turns_of(view: ClusterView, world: ClusterAccess, members: Sequence[int]) ->
                 database.file,
                 database.used,
                 host,
-                defragment(access, url, LONGEST),
+                defragment(access, url, f"{LONGEST}s"),
                 layout.at(layout.jobs),
                 leadership.move(row, to, lambda: (host, access)) if to else None,
                 row is health.leader,
@@ -102,9 +108,28 @@ def steps(turns: Sequence[Turn], *, out_of_space: bool = False) -> tuple[Step, .
         for turn in turns
         for step in (
             *((_lead(turn, turn.hand_over, out_of_space),) if turn.hand_over else ()),
-            _defragment(turn, out_of_space),
+            adapt_to_pod(_defragment(turn, out_of_space)),
         )
     )
+
+
+def adapt_to_pod(job: Step) -> Step:
+    """``job`` as a plain command if it runs in etcd's pod, which has no jobs.
+
+    etcd finishes a compaction or defragmentation without its client, and a second one does no harm.
+    """
+    if not is_exec(job.argv):
+        return job
+    cancel = "Stops when etcdctl has ended."
+    return replace(job, action=Action.COMMAND, timeout=LONGEST + job.timeout, repeatable=True, cancel=cancel)
+
+
+def tell_progress(turns: Sequence[Turn], history: RunHistory) -> str:
+    """How far a run has come that ends early, as a sentence."""
+    done = [turn.name for turn in turns if history.of(turn.key).state is StepState.DONE]
+    if not done:
+        return "No member is known to be defragmented."
+    return f"Defragmented: {listed(done)} ({len(done)} of {len(turns)})."
 
 
 def _lead(turn: Turn, move: Move, out_of_space: bool) -> Step:
@@ -129,7 +154,7 @@ def _lead(turn: Turn, move: Move, out_of_space: bool) -> Step:
 
 def _defragment(turn: Turn, out_of_space: bool) -> Step:
     return Step(
-        key=f"defragment {turn.member:x}",
+        key=turn.key,
         title=f"Defragment {turn.name}",
         why=f"{turn.name} rewrites its database without the free pages ({turn.database.sentence}) and "
         "does not respond meanwhile: seconds for each gigabyte. The others serve the cluster.",
@@ -145,6 +170,7 @@ def _defragment(turn: Turn, out_of_space: bool) -> Step:
         explain=_explain(turn),
         cancel=f"etcdctl is ended; {turn.name} finishes its defragmentation all the same.",
         directory=turn.directory,
+        skippable=False,  # the member may still be at it, and a second one would cost the quorum
         phase=f"Defragment {turn.name}",
         estimate=10.0 + 10.0 * turn.used / (1 << 30),
         changes=(Change(f"{turn.name} was defragmented"),),

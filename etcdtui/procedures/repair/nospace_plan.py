@@ -1,33 +1,40 @@
 """Plan against the alarm NOSPACE: backup, compaction, defragmentation, then disarm and test. Disarmed first,
-the alarm would return with the next write."""
+the alarm would return with the next write.
+
+No debug pod can be made under this alarm. A host that only the API reaches runs etcdctl in etcd's own pod,
+and can neither take the backup nor be locked.
+"""
 
 from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from typing import Any
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.etcd.commands import alarm_disarm, compact, get_at, put
 from etcdtui.etcd.commands import delete as delete_key
 from etcdtui.model.advice.defragmentation import NOSPACE, defects, may_defragment
+from etcdtui.model.cluster.backup_inventory import last_proven
 from etcdtui.model.cluster.health import MemberHealth, judge
-from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.cluster.reach import Reach
+from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.procedures.backup import plan as backup
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.debug_pods import opening
-from etcdtui.procedures.engine.procedure import ClusterAccess, Gate, Procedure, Step
+from etcdtui.procedures.engine.debug_pods import reached
+from etcdtui.procedures.engine.procedure import ClusterAccess, Gate, Labelled, Procedure, Step
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.repair import defragment_steps as defragment
 from etcdtui.procedures.repair import nospace_checks as checks
 from etcdtui.procedures.repair.backup_first import backup_first
 from etcdtui.procedures.repair.refusals import refuse_everywhere
 from etcdtui.procedures.states import Action, GateKind
-from etcdtui.text import grouped, listed, size
+from etcdtui.text import age, grouped, listed, size
 
 KIND = "nospace"
 TEST_KEY = "etcdtui/test-write"
+NO_POD = "it needs SSH, because no debug pod can be made under this alarm"
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +50,7 @@ class SpaceDecision:
     put: tuple[str, ...]
     delete: tuple[str, ...]
     defect: str = ""  # known defect of this etcd version that makes a defragmentation risk data
+    locks: bool = True  # False: SSH reaches no host
 
     @classmethod
     def of(cls, text: str) -> SpaceDecision:
@@ -60,8 +68,7 @@ class NospaceRequest:
     """Clear the alarm NOSPACE."""
 
     def plan(self, context: PlanContext) -> Procedure:
-        view, name = context.view, context.new_id(KIND)
-        return opening(plan(view, context.cluster, procedure_id=name, now=context.now), view)
+        return plan(context.view, context.cluster, procedure_id=context.new_id(KIND), now=context.now)
 
 
 def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str, now: float) -> Procedure:
@@ -89,10 +96,9 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str, now: flo
     offered: Mapping[str, str] = {}
     reasons = [f"Revisions below {grouped(decided.revision)} go; every key keeps its present value."]
     try:
-        made = backup.plan(view, world.layout_of, world.backup_locations, procedure_id=procedure_id, now=now)
-        offered = made.parameters
+        offered = _plan_backup(view, world, procedure_id, now).parameters
     except NotAllowed as exc:
-        reasons.append(f"No backup can be taken first: {exc.message}")
+        reasons += [f"No backup can be taken first: {exc.message}", _tell_last_backup(view)]
     return _procedure(procedure_id, view.name, decided, turns, offered, tuple(reasons))
 
 
@@ -103,6 +109,25 @@ def rebuild(kind: str, procedure_id: str, cluster: str, parameters: Mapping[str,
     offered = {k.removeprefix("backup "): v for k, v in parameters.items() if k.startswith("backup ")}
     decided, turns = SpaceDecision.of(parameters["decided"]), defragment.read(parameters["turns"])
     return _procedure(procedure_id, cluster, decided, turns, offered, ())
+
+
+def _find_ssh_hosts(view: ClusterView) -> tuple[HostView, ...]:
+    return tuple(host for host in view.hosts if host.reach is Reach.SSH and host.name in reached(view))
+
+
+def _plan_backup(view: ClusterView, world: ClusterAccess, procedure_id: str, now: float) -> Procedure:
+    """Raises NotAllowed."""
+    over_ssh = replace(view, hosts=_find_ssh_hosts(view))
+    if not over_ssh.hosts:
+        raise NotAllowed(f"{NO_POD}.")
+    return backup.plan(over_ssh, world.layout_of, world.backup_locations, procedure_id=procedure_id, now=now)
+
+
+def _tell_last_backup(view: ClusterView) -> str:
+    last = last_proven(view, off_cluster=True)
+    if last is None or last.taken is None:
+        return "No recent verified backup is known off the cluster."
+    return f"The last verified backup off the cluster is {age(view.now - last.taken)} old."
 
 
 def _decide(view: ClusterView, world: ClusterAccess, rows: list[MemberHealth]) -> SpaceDecision:
@@ -120,6 +145,7 @@ def _decide(view: ClusterView, world: ClusterAccess, rows: list[MemberHealth]) -
         put=put(access, TEST_KEY, "written after the alarm NOSPACE", urls),
         delete=delete_key(access, TEST_KEY, urls),
         defect=" ".join(defects(judge(view))),
+        locks=bool(_find_ssh_hosts(view)),
     )
 
 
@@ -131,9 +157,10 @@ def _procedure(
     offered: Mapping[str, str],
     reasons: tuple[str, ...],
 ) -> Procedure:
+    lacking = _list_lacking(decided, offered)
     steps = (
         *backup_first(procedure_id, cluster, offered),
-        _compact(decided, turns),
+        *_compact(decided, turns, lacking),
         *((_risk(cluster, decided),) if decided.defect else ()),
         *defragment.steps(turns, out_of_space=True),
         _disarm(decided),
@@ -149,7 +176,7 @@ def _procedure(
     summary = (
         ("Alarm", f"{NOSPACE}: nothing can be written"),
         ("Database", f"{size(largest)} on {listed([turn.name for turn in turns])}"),
-        ("Backup", "taken first" if offered else "none can be taken now"),
+        *(lacking or (("Backup", "taken first"),)),
         *((("Risk", decided.defect),) if decided.defect else ()),
     )
     title = f"End the alarm {NOSPACE} in {cluster}"
@@ -162,13 +189,26 @@ def _procedure(
         steps,
         reasons,
         summary,
-        locks=True,
+        locks=decided.locks,
+        changed=lambda _, history: defragment.tell_progress(turns, history),
     )
 
 
-def _compact(decided: SpaceDecision, turns: tuple[defragment.Turn, ...]) -> Step:
+def _list_lacking(decided: SpaceDecision, offered: Mapping[str, str]) -> Labelled:
+    """The safeguards that this run does without."""
+    if not decided.locks:
+        return (
+            ("Backup", f"none: {NO_POD}"),
+            ("Lock", "none is taken or seen: make sure that no other operator is at work"),
+        )
+    return () if offered else (("Backup", "none can be taken now"),)
+
+
+def _compact(
+    decided: SpaceDecision, turns: tuple[defragment.Turn, ...], lacking: Labelled
+) -> tuple[Step, ...]:
     revision = grouped(decided.revision)
-    return Step(
+    job = Step(
         key="compact",
         title="Compact old revisions",
         why="Kubernetes compacts every five minutes, by a write that the alarm refuses. This is the newest "
@@ -179,7 +219,11 @@ def _compact(decided: SpaceDecision, turns: tuple[defragment.Turn, ...]) -> Step
         gate=Gate(
             GateKind.CONFIRM,
             prompt=f"Compact to revision {revision}?",
-            facts=(("Keys", "keep their present values"), ("Older values", "cannot be read any more")),
+            facts=(
+                ("Keys", "keep their present values"),
+                ("Older values", "cannot be read any more"),
+                *lacking,
+            ),
             command=f"etcdctl compaction --physical {decided.revision}",
             action="Compact",
         ),
@@ -197,6 +241,17 @@ def _compact(decided: SpaceDecision, turns: tuple[defragment.Turn, ...]) -> Step
         estimate=30.0,
         changes=(Change(f"keys keep no values of before revision {revision}"),),
     )
+    # A compaction that is found done, as after a lost connection, may still be freeing pages.
+    wait = Step(
+        key="compacted",
+        title="Wait until the pages are free",
+        why="A defragmentation returns only the pages that are free by then.",
+        verify=job.verify,
+        verify_timeout=job.verify_timeout,
+        skippable=False,
+        added_later=True,
+    )
+    return defragment.adapt_to_pod(job), wait
 
 
 def _risk(cluster: str, decided: SpaceDecision) -> Step:

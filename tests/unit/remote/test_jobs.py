@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdtui.errors import ConfigError
+from etcdtui.openshift.etcd_pod import exec_words
 from etcdtui.remote.jobs import Job
 
 
@@ -23,3 +24,8 @@ def test_bad_directories_are_refused(directory):
 def test_a_job_needs_a_command():
     with pytest.raises(ConfigError, match="no command"):
         Job("a", "/var/jobs", ())
+
+
+def test_a_command_for_the_etcd_pod_is_refused_as_a_job():
+    with pytest.raises(ConfigError, match="for etcd's pod"):
+        Job("a", "/var/jobs", (*exec_words("etcd-m1"), "etcdctl", "defrag"))
