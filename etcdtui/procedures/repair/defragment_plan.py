@@ -6,7 +6,15 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, NotFound, NothingToDo
-from etcdtui.model.advice.defragmentation import LEAST_GAIN, database_of, defects, in_turn, may_defragment
+from etcdtui.model.advice.defragmentation import (
+    LEAST_GAIN,
+    NOSPACE,
+    database_of,
+    defects,
+    in_turn,
+    is_only_full,
+    may_defragment,
+)
 from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.problems import ACCESS
@@ -46,6 +54,11 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str) -> Proce
             if problem is not None and problem.fault in ACCESS:
                 raise NotAllowed(f"No member can be defragmented: {problem.message}", problem.hint)
         raise NotAllowed("No member tells the size of its database now.", "See its findings.")
+    if full := next(filter(is_only_full, databases), None):
+        raise NotAllowed(
+            f"A defragmentation alone does not end the alarm {NOSPACE}.",
+            f"Repair it with F on a member, or: etcdtui fix {full.member.label}",
+        )
     known = defects(health)
     if known:
         raise NotAllowed(f"These members are not defragmented: {' '.join(known)}")

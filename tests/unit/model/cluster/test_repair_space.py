@@ -94,7 +94,8 @@ def test_the_next_does_not_begin_before_the_last_follows_again(tmp_path: Path) -
         (without(3), "masternode3 is down"),
         (replace(sized(10, 10, 10), api=rolling()), "rolling out"),
         (sized(10, 10, 10, raft_index=90_000, raft_applied=10), "behind the leader"),
-        (sized(10, 10, 10, errors=NOSPACE), "has an alarm"),
+        (sized(10, 10, 10, errors=("memberID:162 alarm:CORRUPT ",)), "has an alarm"),
+        (sized(99, 99, 99, errors=NOSPACE), "etcdtui fix masternode2"),
     ],
 )
 def test_refusals_name_their_reason(view: ClusterView, words: str) -> None:
