@@ -103,7 +103,9 @@ def run(channel: paramiko.Channel, command: str, settings: Settings) -> None:
             target=_pump_out, args=(process.stderr.fileno(), channel.sendall_stderr), daemon=True
         ),
     ]
-    threading.Thread(target=_pump_in, args=(channel, process.stdin.fileno()), daemon=True).start()
+    # The pump gets a descriptor of its own: one that is closed twice may be another command's by then.
+    with process.stdin:
+        threading.Thread(target=_pump_in, args=(channel, os.dup(process.stdin.fileno())), daemon=True).start()
     for thread in outputs:
         thread.start()
     status = process.wait()
@@ -113,7 +115,7 @@ def run(channel: paramiko.Channel, command: str, settings: Settings) -> None:
         channel.send_exit_status(status if status >= 0 else 128 - status)
         channel.shutdown_write()
         channel.close()
-    for stream in (process.stdin, process.stdout, process.stderr):
+    for stream in (process.stdout, process.stderr):
         with contextlib.suppress(OSError):
             stream.close()
 
