@@ -253,7 +253,7 @@ def test_two_on_one_machine(ground: Ground) -> None:
     if codes == [0, 2]:
         (out,) = [out for process, (out, _) in zip(both, said, strict=True) if process.returncode]
         # Who comes so late that the first has begun is refused; else its own checks find out.
-        assert "is at it already" in out or out.splitlines()[-1].startswith("failed"), out
+        assert "is at it already" in out or out.splitlines()[-1].startswith(("failed", "refused")), out
     _nothing_is_mixed(ground)
 
 

@@ -8,6 +8,7 @@ import shutil
 import signal
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -84,24 +85,38 @@ def unique() -> str:
     return f"6{random.randrange(10**6)}"
 
 
-def test_a_job_from_start_to_end(runner, job):
-    it = job("sh", "-c", "echo one; echo err >&2; sleep 0.5; printf '\\0\\377'; exit 5")
+def test_a_job_from_start_to_end(runner, job, tmp_path):
+    os.mkfifo(gate := tmp_path / "gate")
+    began = int(time.time()) - 1
+    it = job("sh", "-c", f"echo err >&2; echo one; cat {gate}; printf '\\0\\377'; exit 5")
     assert look(runner, it).state == "absent"
     assert start(runner, it, 10) == "started"
     assert start(runner, it, 10) == "already"
     until(lambda: look(runner, it).stdout)
     first = look(runner, it)
     assert (first.state, first.status, first.stdout, first.stderr) == ("running", None, b"one\n", b"err\n")
+    gate.write_text("")
     until(lambda: look(runner, it).state == "ended")
     last = look(runner, it, first.offset_out, first.offset_err)
     assert (last.state, last.status, last.stdout, last.stderr) == ("ended", 5, b"\0\xff", b"")
     assert last.offset_out == 6
-    assert 0 <= last.elapsed <= 3
+    assert 0 <= last.elapsed <= time.time() - began
     assert abs(last.started - time.time()) < 20
     assert start(runner, it, 10) == "already"
     assert Path(it.directory, it.id).stat().st_mode & 0o777 == 0o700
     forget(runner, it, 10)
     assert look(runner, it).state == "absent"
+
+
+def test_same_command_started_twice_at_once_runs_once(job):
+    runner, both = LocalRunner(), [job("sleep", "600", id=name) for name in ("one", "other")]
+    with ThreadPoolExecutor() as pool:
+        starts = [pool.submit(start, runner, it, 60) for it in both]
+    states = sorted(look(runner, it).state for it in both)
+    for it in both:
+        cancel(runner, it, 60)
+    assert states == ["absent", "running"]
+    assert [isinstance(one.exception(), CommandFailed) for one in starts].count(True) == 1
 
 
 def test_words_arrive_as_they_are(runner, job):

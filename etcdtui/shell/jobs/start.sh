@@ -12,8 +12,16 @@ if [ -z "$way" ]; then echo 'neither setsid nor perl nor python3 is there to det
 case $d in ?*/*) (umask 077; mkdir -p "${d%/*}") || exit 1;; esac
 said=$(mkdir -m 700 "$d" 2>&1)
 ours
-j=$d/$id
 if [ ! -d "$d" ]; then echo "$said" >&2; exit 1; fi
+# Two backups that begin in the same second write to one file, and both fail.
+exec 8<"$d"
+if command -v flock >/dev/null 2>&1; then flock 8; fi
+[ -d "$d/$id" ] || for j in "$d"/*; do
+  [ -f "$j/argv" ] && [ ! -e "$j/rc" ] && printf '%s\0' "$@" | cmp -s - "$j/argv" || continue
+  state
+  if [ "$state" = running ]; then echo "the same command is running as job ${j##*/}" >&2; exit 1; fi
+done
+j=$d/$id
 if ! mkdir -m 700 "$j" 2>/dev/null; then
   if [ -d "$j" ]; then echo already; exit 0; fi
   mkdir -m 700 "$j" || exit 1
@@ -29,7 +37,7 @@ perl) set -- perl -MPOSIX -e 'POSIX::setsid(); exec @ARGV' sh -c "$run" sh "$j" 
 python3)
   set -- python3 -c 'import os,sys; os.setsid(); os.execvp("sh", sys.argv[1:])' sh -c "$run" sh "$j" "$@";;
 esac
-"$@" </dev/null >/dev/null 2>&1 &
+"$@" </dev/null >/dev/null 2>&1 8<&- &
 p=$!
 printf '%s %s\n' "$p" "$(token "$p")" >"$j/pid.new"; mv "$j/pid.new" "$j/pid"
 echo started
