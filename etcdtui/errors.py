@@ -37,6 +37,10 @@ class TimedOut(Unreachable):
     """No response within the timeout; the message tells how far the connection got."""
 
 
+class Unanswered(TimedOut):
+    """The API took a request, and did not answer it in time."""
+
+
 class ConnectionRefused(Unreachable):
     """The host responded that nothing listens there."""
 
@@ -50,7 +54,11 @@ class Dropped(Unreachable):
 
 
 class WriteUnconfirmed(Unreachable):
-    """The response to a write was lost: its result must be read back."""
+    """The response to a write was lost: its result must be read back. ``reason``: what the API did."""
+
+    def __init__(self, message: str, hint: str = "", *, reason: str = "gave no answer") -> None:
+        super().__init__(message, hint)
+        self.reason = reason
 
 
 class HostKeyUnknown(EtcdTuiError):
@@ -103,11 +111,19 @@ class UnexpectedOutput(EtcdTuiError):
 
 
 class Forbidden(EtcdTuiError):
-    """The API knows the user, but does not permit the request."""
+    """The API knows the user, but does not permit the request. ``right``: the missing one, if known."""
+
+    def __init__(self, message: str, hint: str = "", *, right: str = "") -> None:
+        super().__init__(message, hint)
+        self.right = right
 
 
 class NotFound(EtcdTuiError):
     """The object does not exist in the API."""
+
+
+class PodMissing(NotFound, Unreachable):
+    """A command did not start, because its pod or container is not there."""
 
 
 class Conflict(EtcdTuiError):

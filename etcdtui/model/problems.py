@@ -13,6 +13,7 @@ class Fault(StrEnum):
     SILENT = "no answer"  # timeout: frozen, overloaded, powered off, or packets are dropped
     UNREACHABLE = "unreachable"  # no route, or an unknown host name
     KUBELET = "kubelet not responding"  # the API responds, but does not reach the node
+    NO_POD = "no etcd pod"  # the API responds, but has no container there to run commands in
     DROPPED = "connection closed"  # accepts connections and closes them
     TLS = "TLS"  # the certificates do not match
     NO_LEADER = "no leader"  # responds, but has no leader

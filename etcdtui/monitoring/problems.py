@@ -10,6 +10,7 @@ _FAULTS: tuple[tuple[type[errors.EtcdTuiError], Fault], ...] = (
     (errors.TimedOut, Fault.SILENT),
     (errors.Dropped, Fault.DROPPED),
     (errors.KubeletSilent, Fault.KUBELET),
+    (errors.PodMissing, Fault.NO_POD),
     (errors.Unreachable, Fault.UNREACHABLE),
     (errors.TlsFailed, Fault.TLS),
     (errors.HostKeyUnknown, Fault.HOST_KEY),

@@ -75,6 +75,8 @@ def collect(get_list: GetList, get: Get) -> ApiFacts:
                 raise  # the other parts would only run into the same timeout
             failures.append(exc)
             why = "not readable with this login" if isinstance(exc, Forbidden) else clean(exc.message, 200)
+            if isinstance(exc, Forbidden) and exc.right:
+                why += f", which lacks the right “{clean(exc.right)}”"
             missing.append(f"{what}: {why.rstrip('.')}.")
             return None
 
@@ -321,7 +323,12 @@ def _node(node: Mapping[str, Any], name: str) -> NodeFacts:
         cordoned=spec.get("unschedulable") is True,
         update=_update(_dict(meta.get("annotations"))),
         deleting=bool(meta.get("deletionTimestamp")),
+        disk_pressure=has_disk_pressure(node),
     )
+
+
+def has_disk_pressure(node: Mapping[str, Any]) -> bool:
+    return any(c.type == "DiskPressure" and c.status == "True" for c in parse_conditions(node))
 
 
 def _update(annotations: Mapping[str, Any]) -> NodeUpdate:

@@ -123,6 +123,13 @@ def manifest(node: str, image: str, jobs: str, owner: str, mark: str) -> dict[st
     }
 
 
+def find_unmet_selectors(pod: Mapping[str, Any], node: Mapping[str, Any]) -> list[str]:
+    """Labels that admission added to the pod's node selector, and the node lacks: its kubelet refuses."""
+    labels = (node.get("metadata") or {}).get("labels") or {}
+    selector = (pod.get("spec") or {}).get("nodeSelector") or {}
+    return [f"{key}={value}" for key, value in selector.items() if labels.get(key) != value]
+
+
 def jobs_of(pod: Mapping[str, Any]) -> str:
     """Job folder on the host, from the command of a debug pod."""
     return str(pod["spec"]["containers"][0]["command"][-1]).removeprefix("/host")

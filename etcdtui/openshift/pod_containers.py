@@ -35,9 +35,8 @@ def containers_of(pod: Mapping[str, Any], logs: Sequence[str], now: float) -> tu
         former = current or former
     else:
         ended = state.get("terminated")
-        containers.append(
-            _container(ended or state.get("running") or {}, current, attempt, now, ended is None)
-        )
+        running = {"containerID": container.get("containerID", ""), **(state.get("running") or {})}
+        containers.append(_container(ended or running, current, attempt, now, ended is None))
     if before:
         containers.append(_container(before, former, max(0, attempt - 1), now, running=False))
     return speaking(tuple(containers), now)

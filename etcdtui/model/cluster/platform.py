@@ -139,6 +139,7 @@ class NodeFacts:
     cordoned: bool = False
     update: NodeUpdate = NodeUpdate.NONE
     deleting: bool = False
+    disk_pressure: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,6 +8,7 @@ import threading
 import time
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Any, Protocol
 from urllib.parse import urlsplit
@@ -17,7 +18,7 @@ from urllib3 import HTTPHeaderDict
 from urllib3 import exceptions as http
 from yaml import YAMLError
 
-from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed, TimedOut, UnexpectedOutput, Unreachable
+from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed, Unanswered, UnexpectedOutput, Unreachable
 from etcdtui.openshift import oc_command as oc
 from etcdtui.remote.kubernetes import errors as words
 from etcdtui.remote.kubernetes import kubeconfig as kube
@@ -36,6 +37,11 @@ ANSWER_LIMIT = 64 * 1024 * 1024
 
 READ, WRITE = (3.0, 10.0), (3.0, 20.0)
 """Seconds to connect, and for the whole response: a write passes webhooks and the quorum."""
+
+BRIEF, BRIEF_TRIES = (3.0, 1.5), 3
+"""The same for the first attempts of a read, and their number."""
+
+BUSY_PAUSE = 0.7  # seconds
 
 MERGE = "application/merge-patch+json"
 
@@ -276,7 +282,8 @@ class Api:
     ) -> bytes:
         if self._closed:
             raise Unreachable(f"The connection to the API {self.server} was closed.")
-        status, body = self._ask(method, request, query, media)
+        ask = partial(self._ask, method, query=query, media=media)
+        status, body = ask(request) if request.writes else _read(ask, request)
         if not 200 <= status <= 299:
             raise words.refusal(self.server, self._source, request, status, body)
         return body
@@ -338,7 +345,19 @@ class Api:
     def _endless(self, request: Request) -> EtcdTuiError:
         if request.writes:
             return words.unsure(self.server, request, "did not finish its answer")
-        return TimedOut(f"The API {self.server} did not finish its answer to {request.path}.")
+        return Unanswered(f"The API {self.server} did not finish its answer to {request.path}.")
+
+
+def _read(ask: Callable[[Request], tuple[int, bytes]], request: Request) -> tuple[int, bytes]:
+    """Ask again where that helps: an API server passes every third request to a frozen member of etcd, where
+    it hangs, and answers the first list of a kind with 429. A caller's own timeout means one attempt."""
+    for _ in range(BRIEF_TRIES if request.timeout == READ else 0):
+        with contextlib.suppress(Unanswered):
+            status, body = ask(replace(request, timeout=BRIEF))
+            if status != 429:
+                return status, body
+            time.sleep(BUSY_PAUSE)
+    return ask(request)
 
 
 def _sent(request: Request, send: Callable[[], Any]) -> Any:

@@ -8,10 +8,18 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from etcdtui.errors import EtcdTuiError, Forbidden, NotFound, TimedOut, Unreachable, WriteUnconfirmed
+from etcdtui.errors import (
+    AlreadyExists,
+    EtcdTuiError,
+    Forbidden,
+    NotFound,
+    TimedOut,
+    Unreachable,
+    WriteUnconfirmed,
+)
 from etcdtui.openshift import debug_pod as pods
 from etcdtui.openshift import etcd_pod
-from etcdtui.openshift.api_objects import PODS
+from etcdtui.openshift.api_objects import NODES, PODS, has_disk_pressure
 from etcdtui.remote.kubernetes.exec import Container
 from etcdtui.remote.kubernetes.own_pods import SHORT, busy, left_over, ours, owner
 from etcdtui.remote.kubernetes.pod_runner import PodRunner
@@ -25,6 +33,7 @@ if TYPE_CHECKING:
 START = 60.0  # seconds for the pod to run: its image is already on the node
 PULSE = 60.0  # seconds between two heartbeats
 LOOK = 0.3
+TRIES = 3
 
 _LEFT: set[str] = set()
 """Pods of this process that were kept because a job runs in them."""
@@ -124,6 +133,11 @@ class DebugPod:
     def _make(self) -> tuple[str, str]:
         api = self._api()
         body = pods.manifest(self._node, self._image(api), self._jobs, owner(), secrets.token_hex(3))
+        node: dict[str, Any] = {}
+        with suppress(Forbidden):
+            node = api.get(f"{NODES}/{self._node}")
+        if has_disk_pressure(node):  # its kubelet admits only critical pods
+            body["spec"]["priorityClassName"] = "system-node-critical"
         refused: list[str] = []
         for namespace in pods.namespaces(api.namespace):
             missing = lacking(api, namespace)
@@ -131,17 +145,33 @@ class DebugPod:
                 refused.append(f"this login may not {listed(missing)} in namespace {namespace}")
                 continue
             try:
-                api.create(pods.pods(namespace), body, dry=True)
+                admitted = self._create(api, namespace, body, dry=True)
             except Forbidden as exc:
                 refused.append(exc.message.rstrip("."))
                 continue
-            with suppress(WriteUnconfirmed):  # whether it was made shows when it is awaited
-                api.create(pods.pods(namespace), body)
+            if unmet := pods.find_unmet_selectors(admitted, node):
+                refused.append(f"namespace {namespace} admits pods only on nodes with {clean(listed(unmet))}")
+                continue
+            self._create(api, namespace, body)
             return namespace, str(body["metadata"]["name"])
         raise Forbidden(
             f"No debug pod may be made on {self._host}: {'; '.join(refused)}.",
             "An administrator has these rights; default usually admits privileged pods. Or make SSH work.",
         )
+
+    def _create(self, api: Api, namespace: str, body: dict[str, Any], *, dry: bool = False) -> dict[str, Any]:
+        """Repeated while it is unconfirmed: its name lets the pod be made only once."""
+        for _ in range(TRIES):
+            try:
+                return api.create(pods.pods(namespace), body, dry=dry)
+            except AlreadyExists:
+                return body
+            except WriteUnconfirmed as exc:
+                failure = exc
+        raise Unreachable(
+            f"Cannot make a debug pod on {self._host}: the API {failure.reason}.",
+            "If etcd is at its quota, free space: etcdtui fix NODE. Else try again, or use SSH.",
+        ) from failure
 
     def _image(self, api: Api) -> str:
         try:

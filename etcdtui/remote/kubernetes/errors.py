@@ -9,6 +9,7 @@ import contextlib
 import json
 import re
 import socket
+import ssl
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -29,6 +30,7 @@ from etcdtui.errors import (
     NotFound,
     TimedOut,
     TlsFailed,
+    Unanswered,
     UnexpectedOutput,
     Unreachable,
     WriteUnconfirmed,
@@ -74,6 +76,7 @@ def unsure(server: str, request: Request, said: str) -> WriteUnconfirmed:
     return WriteUnconfirmed(
         f"The API {server} was asked to {request.doing}, and {said}. Whether it was done is not known.",
         "It is read back before it is tried again.",
+        reason=said,
     )
 
 
@@ -117,8 +120,13 @@ def _unreachable(server: str, request: Request, exc: Exception) -> EtcdTuiError:
     if isinstance(exc, http.ReadTimeoutError):
         if sent:
             return unsure(server, request, f"gave no answer within {whole:g} s")
-        return TimedOut(
+        return Unanswered(
             f"{name} accepts connections but gave no answer to {request.path} within {whole:g} s."
+        )
+    if isinstance(cause, ssl.SSLEOFError | ssl.SSLZeroReturnError) and not sent:
+        return ConnectionRefused(
+            f"{name} closes the connection without an answer.{nothing}",
+            "A load balancer does that while no API server is ready.",
         )
     if isinstance(exc, client.ApiException) or "CERTIFICATE" in str(exc) or "SSL" in str(exc):
         why = _reason(getattr(exc, "reason", None) or exc)
@@ -198,6 +206,7 @@ def _forbidden(server: str, request: Request, reason: str) -> Forbidden:
         f"The API {server} does not let us {request.doing}: {match['user']} lacks the right to "
         f"{match['verb']} {what}{where}.",
         f"Ask an administrator for the right “{match['verb']} {what}{asked}”, or log in as another user.",
+        right=f"{match['verb']} {what}{asked}",
     )
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import threading
 import time
 from collections.abc import Sequence
@@ -11,11 +12,19 @@ from typing import TYPE_CHECKING, Any
 
 from kubernetes import client
 from urllib3 import exceptions as http
-from websocket import WebSocketException
+from websocket import WebSocketException, WebSocketTimeoutException
 
-from etcdtui.errors import AuthFailed, Dropped, EtcdTuiError, KubeletSilent, NotFound, TimedOut, Unreachable
-from etcdtui.remote.kubernetes import errors as words
-from etcdtui.remote.kubernetes import websocket
+from etcdtui.errors import (
+    Dropped,
+    EtcdTuiError,
+    KubeletSilent,
+    NotFound,
+    PodMissing,
+    TimedOut,
+    Unanswered,
+    Unreachable,
+)
+from etcdtui.remote.kubernetes import errors, websocket
 from etcdtui.text import clean
 
 if TYPE_CHECKING:
@@ -25,6 +34,11 @@ _STDIN, _STDOUT, _STDERR, _STATUS = b"\x00", 1, 2, 3
 PIECE = 32 * 1024  # bytes of one message to standard input
 # seconds without traffic until a ping is sent: load balancers close connections after 30 idle seconds
 QUIET = 10.0
+# The API server gives no code for these causes, only the text of its own client or of the kubelet.
+_NO_KUBELET = re.compile(r"dialing backend|error sending request")
+_NO_CONTAINER = re.compile(
+    r"container not found|pod does not exist|is not created or running|CONTAINER_EXITED|in a completed pod"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,39 +56,49 @@ class Container:
 
 
 def start(api: Api, container: Container, argv: Sequence[str], deadline: float) -> Exec:
-    """Start ``argv``. Raises as ``Api.get``; NotFound if there is no such pod."""
+    """Ask for ``argv``; ``Exec.await_start`` tells when it runs. Raises as ``Api.get``, and PodMissing."""
     seconds = max(0.1, deadline - time.monotonic())
     query = [("container", container.name), *(("command", word) for word in argv)]
     query += [(name, "true") for name in ("stdin", "stdout", "stderr")]
-    request = words.Request("get", container.path, (seconds, seconds))
+    request = errors.Request("get", container.path, (seconds, seconds))
     try:
         return Exec(container, websocket.connect(api.settings, container.path, query, seconds))
     except websocket.Refused as exc:
         raise _refused(api, container, request, exc) from exc
-    except TimeoutError as exc:
-        raise TimedOut(
+    except (TimeoutError, WebSocketTimeoutException) as exc:
+        raise (TimedOut if isinstance(exc, TimeoutError) else Unanswered)(
             f"The API {api.server} did not start a command on {container.host} within {seconds:.2g} s."
         ) from exc
     except WebSocketException as exc:
         reason = clean(str(exc), 200).rstrip(".")
         raise Unreachable(f"The API {api.server} gives no way to {container.host}: {reason}.") from exc
     except (http.HTTPError, client.ApiException, OSError, ValueError) as exc:
-        raise words.unreachable(api.server, request, exc, api.settings.proxy) from exc
+        raise errors.unreachable(api.server, request, exc, api.settings.proxy) from exc
 
 
 def _refused(
-    api: Api, container: Container, request: words.Request, refused: websocket.Refused
+    api: Api, container: Container, request: errors.Request, refused: websocket.Refused
 ) -> EtcdTuiError:
-    error = words.refusal(api.server, api.source, request, refused.status, refused.body)
-    if isinstance(error, AuthFailed | NotFound) or refused.status < 500:
+    error = errors.refusal(api.server, api.source, request, refused.status, refused.body)
+    reason = errors.message(refused.body)
+    if isinstance(error, NotFound):
+        return PodMissing(f"The API has no pod {container.pod} on {container.host}.")
+    if refused.status < 500 and not _NO_CONTAINER.search(reason):
         return error
-    reason = words.message(refused.body).removeprefix("Internal error occurred: ")
-    if "dialing backend" in reason:
+    return _explain_failed_start(container, reason)
+
+
+def _explain_failed_start(container: Container, reason: str) -> Unreachable:
+    # The kubelet's URL holds the whole command, and would push the cause out of the message.
+    short = re.sub(r'Internal error occurred: |Post "[^"]*": ', "", reason)
+    said = clean(short.strip(), 200).rstrip(".") or "no reason given"
+    if _NO_KUBELET.search(reason):
         return KubeletSilent(
-            f"The API {api.server} does not reach {container.host}: its kubelet does not answer.",
+            f"The API does not reach {container.host}: its kubelet does not answer ({said}).",
             "Check the machine and its kubelet, over SSH or its console.",
         )
-    return Unreachable(f"The API {api.server} starts no command on {container.host}: {clean(reason, 200)}.")
+    failure = PodMissing if _NO_CONTAINER.search(reason) else Unreachable
+    return failure(f"The API starts no command on {container.host}: {said}.")
 
 
 class Exec:
@@ -84,12 +108,30 @@ class Exec:
 
     def __init__(self, container: Container, socket: websocket.WebSocket) -> None:
         self.container, self._socket = container, socket
-        self._out: list[bytes] = []
+        self._early: tuple[bytes, bytes] | None = None  # output that came with the start
         self._err = bytearray()
         self._status: int | None = None
-        self._failure = ""  # reason why the command did not start
         self._ended = False
         self._reading = threading.Lock()
+
+    def await_start(self, deadline: float) -> None:
+        """Wait for the command's first byte of output, and drop it. Raises Unreachable and its subclasses.
+
+        The API server accepts the WebSocket before it asks the kubelet, and starting a process takes the
+        container runtime up to seconds.
+        """
+        said = b""
+        while (got := self.take(deadline)) is not None:
+            out, err = got
+            said = (said + err)[-self.STDERR_LIMIT :]
+            if out:
+                self._early = (out[1:], said) if out[1:] or said else None
+                return
+            if self._ended:
+                raise _explain_failed_start(self.container, said.decode("utf-8", "replace"))
+        raise Unanswered(
+            f"The API accepted a command for {self.container.host}, but did not start it in time."
+        )
 
     def take(self, deadline: float) -> tuple[bytes, bytes] | None:
         """New bytes of standard output and error; None at the deadline.
@@ -97,6 +139,9 @@ class Exec:
         Both are empty after the command's end. Raises Dropped if the connection ended first.
         """
         with self._reading:
+            early, self._early = self._early, None
+            if early is not None:
+                return early
             while not self._ended:
                 now = time.monotonic()
                 if now - self._socket.last_sent > QUIET:

@@ -25,22 +25,22 @@ def owner() -> str:
 
 
 def sweep(api: Api) -> list[str]:
-    """Delete debug pods left by earlier runs on this machine; returns their nodes.
+    """Delete debug pods left by earlier runs on this machine, and all that have ended; returns their nodes.
 
-    A pod in which a job still runs stays: it ends by itself afterwards.
+    Each run of a CronJob is another machine. A pod in which a job still runs stays: it ends by itself.
     """
     gone = []
     for namespace in pods.namespaces(api.namespace):
         for pod in ours(api, namespace):
-            if not left_over(pod):
+            phase = (pod.get("status") or {}).get("phase")
+            if phase not in ("Succeeded", "Failed") and not left_over(pod):
                 continue
             name, node = str(pod["metadata"]["name"]), str(pod["spec"].get("nodeName", ""))
-            running = (pod.get("status") or {}).get("phase") == "Running"
-            if running and _has_job(api, pod, namespace):
+            if phase == "Running" and _has_job(api, pod, namespace):
                 continue
-            with suppress(NotFound):
+            with suppress(Forbidden, NotFound):
                 api.delete(f"{pods.pods(namespace)}/{name}", {"gracePeriodSeconds": 0})
-            gone.append(node)
+                gone.append(node)
     return gone
 
 

@@ -9,10 +9,9 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from etcdtui.errors import EtcdTuiError, Unreachable
+from etcdtui.errors import Dropped, EtcdTuiError, TimedOut, Unreachable
 from etcdtui.remote import command_wrapping as wrap
-from etcdtui.remote.kubernetes import exec as commands
-from etcdtui.remote.kubernetes.exec import Container, Exec
+from etcdtui.remote.kubernetes.exec import Container, Exec, start
 from etcdtui.remote.kubernetes.shell import WORDS, Shell
 from etcdtui.remote.output_capture import OUTPUT_LIMIT, Capture, slow
 from etcdtui.remote.runner import Completed
@@ -22,9 +21,13 @@ if TYPE_CHECKING:
 
 # Arguments: BYTES COMMAND... Ends standard input after that many bytes, because a WebSocket cannot close it.
 _FED = 'n=$1; shift; head -c "$n" | "$@"'
+# Runs the command once _GO arrives, and says so; a shell does the same by itself.
+_GATED = ("sh", "-c", 'read -r go && echo && exec "$@"', "sh")
+_GO = b"echo\n"
 
 SHELLS = 3  # idle shells kept open for reuse
 TRIED = 2.0  # seconds for an idle shell to answer
+BRIEF, BRIEF_TRIES = 1.5, 6  # seconds for each of the first attempts to connect, and their number
 
 
 class PodRunner:
@@ -117,14 +120,31 @@ class PodRunner:
             run.close()
 
     def _start(self, argv: Sequence[str], deadline: float) -> Exec:
-        run = commands.start(self._api(), self.container, (*self._head, *argv), deadline)
+        """Returns once the command runs, so that its start is never taken for its silence."""
+        words = argv if argv is WORDS else (*_GATED, *argv)
+        run = self._connect((*self._head, *words), deadline)
         with self._lock:
             self._running.add(run)
             closed = self._closed
-        if closed:
+        try:
+            if closed:
+                raise self._gone()
+            with suppress(Dropped):  # reading tells why
+                run.send(_GO, TRIED)
+            run.await_start(deadline)
+        except BaseException:
             run.close()
-            raise self._gone()
+            raise
         return run
+
+    def _connect(self, words: Sequence[str], deadline: float) -> Exec:
+        """While a member of etcd is frozen, some requests to the API hang and the next one works. One that is
+        given up runs nothing. Half of the time is kept for an API that is only slow."""
+        api = self._api()
+        for _ in range(min(BRIEF_TRIES, int((deadline - time.monotonic()) / 2 / BRIEF))):
+            with suppress(TimedOut):
+                return start(api, self.container, words, time.monotonic() + BRIEF)
+        return start(api, self.container, words, deadline)
 
     def _gone(self) -> Unreachable:
         return Unreachable(f"Nothing was asked of {self.host}: etcdtui let go of that host.")

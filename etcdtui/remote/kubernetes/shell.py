@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from etcdtui.errors import Dropped, EtcdTuiError
 from etcdtui.remote.kubernetes.exec import Exec
 from etcdtui.remote.output_capture import Capture
+from etcdtui.text import clean
 
 WORDS = ("sh",)
 FRESH = 3.0  # seconds of idleness after which it is tested before use: a proxy may have closed the connection
@@ -46,14 +47,18 @@ class Shell:
         typed = f"({shlex.join(argv)}) </dev/null; {ending}\n".encode("utf-8", "surrogateescape")
         self._run.send(typed, max(0.1, deadline - time.monotonic()))
         outputs = [_Output(self._mark.encode()), _Output(self._mark.encode())]
+        said = b""  # the API sends its own error last
         while not all(output.ended for output in outputs):
             got = self._run.take(deadline)
             if got is None:
                 return None
             if got == (b"", b""):
+                why = f": {clean(said.decode('utf-8', 'replace').strip(), 200)}" if said else ""
                 raise Dropped(
-                    "The shell in which commands run there has ended.", "Whether it ran is not known."
+                    f"The shell on {self._run.container.host} has ended{why}.",
+                    "Whether the command ran is not known.",
                 )
+            said = got[1]
             capture.add(*(output.take(piece) for output, piece in zip(outputs, got, strict=True)))
         self._used = time.monotonic()
         return int(outputs[0].rest.split()[0])

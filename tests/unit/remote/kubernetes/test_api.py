@@ -294,7 +294,7 @@ def test_refusals_are_told_apart(api, server, status, error, words):
     server.pages["/x"] = (status, b'{"kind": "Status", "message": "why."}')
     with pytest.raises(error, match=words):
         api.get("/x")
-    assert len(server.seen) == 1
+    assert len(server.seen) == (4 if status == 429 else 1)
 
 
 def test_a_refusal_without_a_status_object(api, server):
@@ -379,6 +379,22 @@ def test_an_expired_certificate_and_a_wrong_name(server, tmp_path):
     with pytest.raises(TlsFailed, match=r"[Hh]ostname"):
         api.get("/x", timeout=QUICK)
     api.close()
+
+
+def test_load_balancer_without_a_ready_server_is_an_outage_not_a_wrong_certificate(server, tmp_path):
+    with socket.create_server(("127.0.0.1", 0)) as balancer:
+
+        def hang_up():
+            with balancer.accept()[0] as sock:
+                sock.recv(65536)
+
+        thread = threading.Thread(target=hang_up)
+        thread.start()
+        api = logged_in(kubeconfig(tmp_path, f"https://127.0.0.1:{balancer.getsockname()[1]}", server.ca))
+        with pytest.raises(ConnectionRefused):
+            api.get("/x", timeout=(GIVE_UP, GIVE_UP))
+        thread.join()
+        api.close()
 
 
 def test_a_server_that_speaks_no_tls(server, tmp_path):

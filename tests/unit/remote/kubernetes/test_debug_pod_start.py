@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from etcdtui.errors import EtcdTuiError, NotFound, TimedOut, Unreachable, WriteUnconfirmed
+from etcdtui.errors import AlreadyExists, EtcdTuiError, NotFound, TimedOut, Unreachable, WriteUnconfirmed
 from etcdtui.openshift import debug_pod as pods
 from etcdtui.openshift import etcd_pod
 from etcdtui.remote.kubernetes import debug_pod
@@ -23,11 +23,13 @@ class PendingApi:
     namespace = ""
 
     def __init__(self) -> None:
-        self.asked = threading.Event()
+        self.asked, self.node = threading.Event(), {}
 
     def get(self, path: str) -> dict[str, Any]:
         if path.endswith(etcd_pod.pod_on("node1")):
             return {"spec": {"containers": [{"name": "etcd", "image": "quay.io/etcd"}]}}
+        if "/nodes/" in path:
+            return self.node
         self.asked.set()
         return {"status": {"phase": "Pending"}}
 
@@ -68,10 +70,11 @@ class RunningApi(PendingApi):
         self.made = 0
 
     def get(self, path: str) -> dict[str, Any]:
-        return super().get(path) | {"status": {"phase": "Running"}}
+        return super().get(path) | ({} if "/nodes/" in path else {"status": {"phase": "Running"}})
 
     def create(self, path: str, body: dict[str, Any], *, dry: bool = False) -> dict[str, Any]:
         self.made += not dry
+        self.spec = body["spec"]
         return super().create(path, body) | {"metadata": {"name": "debug-1"}}
 
     def delete(self, path: str, body: object) -> None:
@@ -104,6 +107,8 @@ class BusyApi(RunningApi):
         self.lost = False
 
     def create(self, path: str, body: dict[str, Any], *, dry: bool = False) -> dict[str, Any]:
+        if self.made:
+            raise AlreadyExists("It is there.")
         created = super().create(path, body, dry=dry)
         if not dry:
             raise WriteUnconfirmed("The API gave no answer.")
@@ -122,3 +127,13 @@ def test_a_lost_answer_does_not_cost_the_pod() -> None:
     assert pod.runner().container.pod.startswith("node1-debug-")
     assert api.made == 1 and api.lost
     pod.close()
+
+
+@pytest.mark.parametrize(("pressure", "priority"), [("True", "system-node-critical"), ("False", None)])
+def test_pod_is_critical_only_under_disk_pressure(pressure, priority):
+    api = RunningApi()
+    api.node = {"status": {"conditions": [{"type": "DiskPressure", "status": pressure}]}}
+    pod = DebugPod("master1", "node1", "/jobs", lambda: api)
+    pod.runner()
+    pod.close()
+    assert api.spec.get("priorityClassName") == priority
