@@ -16,6 +16,7 @@ from etcdtui.cli.session import (
     NONE,
     PLACES,
     SHORT,
+    STORES,
     check_names,
     opened,
     print_refusal,
@@ -116,15 +117,19 @@ def backup(
     """Exit codes 0: verified and in every location; 1: verified, but a later
     step failed; 2: no verified backup."""
     from etcdtui.cli import prometheus
-    from etcdtui.procedures.backup.plan import BackupRequest
+    from etcdtui.monitoring.readiness import places_listed
+    from etcdtui.procedures.backup.plan import BackupRequest, find_store_problems
 
-    check_names("store", stores or (), [store.name for store in config.stores])
+    configured = [store.name for store in config.stores]
+    check_names("store", stores or (), configured)
     with opened(config) as (cluster, operations):
         code = NONE
         try:
             _mention(operations)
             hosts = [host_state.name for host_state in cluster.view().hosts]
             check_names("host", [host] if host and hosts else (), hosts)
+            for problem in find_store_problems(cluster.wait(places_listed, STORES), stores or configured):
+                say(f"etcdtui: a store fails: {problem}", sys.stderr)
             procedure = operations.plan(BackupRequest(host, stores, second_node))
             code = run_to_end(procedure, operations, yes=yes, as_json=as_json)
             if second_node and not procedure.parameters.get("second"):

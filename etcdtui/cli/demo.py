@@ -1,4 +1,4 @@
-"""`etcdtui demo`: a real control plane on this machine, opened in the normal user interface."""
+"""`etcdtui demo`: an imitated control plane on this machine, opened in the normal user interface."""
 
 from __future__ import annotations
 

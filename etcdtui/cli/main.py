@@ -35,7 +35,7 @@ COMMANDS: Mapping[str, tuple[str, str]] = {
     "restore": ("restore", "is a restore needed, and how: the plan"),
     "resume": ("resume", "continue what was interrupted"),
     "journal": ("journal", "what was done, when, by whom"),
-    "demo": ("demo", "a real control plane on this machine, and the dashboard"),
+    "demo": ("demo", "real etcd in an imitated cluster, and the dashboard"),
     "lab": ("demo", "the demo's control plane alone"),
     "help": ("manual", "the manual, page by page"),
 }

@@ -24,7 +24,9 @@ if TYPE_CHECKING:
 GOOD, SHORT, NONE = 0, 1, 2
 """Exit codes: all that was asked for, less than that, nothing of it."""
 SETTLE = 10.0  # seconds for all sources to respond
+LONGEST = 30.0  # seconds until etcd is asked, while a way to it is still being tried
 SSH_LATE = 3.0  # additional seconds for SSH where the API was faster, for example behind a jump host
+STORES = 1.0  # additional seconds for stores, where the result does not depend on them
 PLACES = 60.0  # seconds for all stores to be listed
 # kinds of procedures that take a backup first, unless there is a recent one
 _BACKED_UP = frozenset({"nospace"})
@@ -34,34 +36,39 @@ _BACKED_UP = frozenset({"nospace"})
 def opened(config: ClusterConfig) -> Iterator[tuple[Cluster, Operations]]:
     """Open the cluster and wait for its sources."""
     from etcdtui.config.user import state_directory
+    from etcdtui.monitoring.readiness import DOUBT, is_confirmed
     from etcdtui.procedures.service import Operations
 
     cluster = cluster_of(config)
     operations = Operations(cluster, state_directory())
     cluster.start()
     try:
-        first_view(cluster, SETTLE)
+        await_sources(cluster, SETTLE, LONGEST)
+        cluster.wait(is_confirmed, DOUBT)
         yield cluster, operations
     finally:
         operations.close()
         cluster.close()
 
 
-def first_view(cluster: Cluster, timeout: float) -> ClusterView:
-    """The view once every source responded: over SSH where that works, so that it does not depend on which of
-    two ways was faster today."""
-    from etcdtui.monitoring.readiness import hosts_read, settled, ssh_tried
+def await_sources(cluster: Cluster, timeout: float, longest: float) -> None:
+    """Wait ``timeout`` seconds for all sources, and up to ``longest`` for etcd: over SSH where that works, so
+    that the view does not depend on which of two ways was faster today."""
+    from etcdtui.monitoring.readiness import has_verdict, hosts_read, settled, ssh_tried
 
     view = cluster.wait(settled, timeout)
+    if not has_verdict(view):
+        cluster.wait(has_verdict, longest - timeout)
+        view = cluster.wait(settled, min(timeout, longest - timeout))
     if settled(view):  # else it was waited for long enough
         cluster.wait(ssh_tried, min(SSH_LATE, timeout))
-        view = cluster.wait(hosts_read, timeout)
-    return view
+        cluster.wait(hosts_read, timeout)
 
 
 def member_called(view: ClusterView, node: str) -> Member:
     """The member on this node, or with this ID, address or label. Raises ConfigError; NotAllowed if no member
     is known yet."""
+    from etcdtui.model.cluster.health import advise_access
     from etcdtui.model.cluster.topology import keeper
 
     members = view.members.value.members if view.members.value else ()
@@ -83,7 +90,7 @@ def member_called(view: ClusterView, node: str) -> Member:
         other = keeper(view)
         if other is not None and other.hosted:
             raise NotAllowed(f"etcd is not in this cluster: {other.why}.", other.hint)
-        raise NotAllowed("The members are not known now.", "See why: etcdtui status")
+        raise NotAllowed("The members are not known now.", advise_access(view) or "See why: etcdtui status")
     known = listed(sorted(m.label for m in members))
     raise ConfigError(
         f"No member is called {clean(node)}; known are {known}.", "Name the node, as etcdtui status shows it."

@@ -8,13 +8,11 @@ import sys
 
 from etcdtui.cli.cluster import cluster_config, cluster_of
 from etcdtui.cli.options import UNKNOWN, Commands, Shared
-from etcdtui.cli.session import first_view
+from etcdtui.cli.session import LONGEST, STORES, await_sources
 from etcdtui.terminal_output import fitted
 from etcdtui.text import clean
 
-DOUBT = 2.5  # seconds for which a lost quorum is checked again, because an election passes
 PATIENCE = 6.0  # seconds to wait for sources
-STORES = 1.0  # additional seconds for stores, which do not affect the verdict
 
 
 def register(commands: Commands, shared: Shared) -> None:
@@ -28,9 +26,8 @@ def register(commands: Commands, shared: Shared) -> None:
     command.add_argument(
         "--timeout",
         type=_seconds,
-        default=PATIENCE,
         metavar="SECONDS",
-        help=f"how long it waits for answers; {PATIENCE:g} unless told",
+        help=f"how long it waits for answers; by default {PATIENCE:g}, and up to {LONGEST:g} for etcd",
     )
     command.set_defaults(run=_run, could_not=UNKNOWN)
 
@@ -57,22 +54,21 @@ def _run(options: argparse.Namespace) -> int:
     from etcdtui.cli.status_text import as_json, as_lines
     from etcdtui.model.cluster.health import judge
     from etcdtui.model.findings.all_rules import find
-    from etcdtui.monitoring.readiness import places_listed
+    from etcdtui.monitoring.readiness import DOUBT, is_confirmed, places_listed
 
     config = cluster_config(options)
-    timeout = options.timeout
+    timeout, longest = options.timeout or PATIENCE, options.timeout or LONGEST
     if not (config.hosts or config.kubeconfig is not None or _remembered(config.name)):
         name = clean(config.name)
         hint = f"Name one of them under [clusters.{name}] in clusters.toml."
         print(f"{name} has neither hosts nor a kubeconfig. {hint}", file=sys.stderr)
-        timeout = 0.0  # nothing can answer, but monitoring still gets its verdict
+        timeout = longest = 0.0  # nothing can answer, but monitoring still gets its verdict
     cluster = cluster_of(config)
     cluster.start()
     try:
-        first_view(cluster, timeout)
-        view = cluster.wait(places_listed, min(STORES, options.timeout))
-        if judge(view).doubtful:
-            view = cluster.wait(lambda later: not judge(later).doubtful, DOUBT)
+        await_sources(cluster, timeout, longest)
+        cluster.wait(places_listed, min(STORES, options.timeout or STORES))
+        view = cluster.wait(lambda later: is_confirmed(later) and not judge(later).doubtful, DOUBT)
     finally:
         cluster.close()
     health = judge(view)

@@ -7,9 +7,11 @@ from urllib.parse import urlsplit
 from etcdtui.etcd.commands import openssl_pipe
 from etcdtui.etcd.python_pipe import python_pipe
 from etcdtui.monitoring.query_host import QueryHost
+from etcdtui.openshift.etcd_pod import is_exec
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
 START = 2.0  # seconds for the pipe's command to start on the host
+START_IN_POD = 8.0  # the same through API server, kubelet and container runtime
 SPLIT_HTTP_PORT = 2381  # OpenShift 4.23 and newer serve HTTP there, and gRPC alone on 2379
 
 
@@ -37,4 +39,4 @@ def open_pipe(query_host: QueryHost, url: str, port: int | None = None) -> Gatew
         argv = openssl_pipe(address, number, **files, sudo=query_host.sudo, openssl=access.openssl)
     else:
         argv = python_pipe(access.python, address, number, **files, sudo=query_host.sudo)
-    return GatewayPipe(query_host.runner, argv, url, start=START)
+    return GatewayPipe(query_host.runner, argv, url, start=START_IN_POD if is_exec(argv) else START)

@@ -16,6 +16,7 @@ from etcdtui.errors import (
     NameUnknown,
     NotFound,
     TimedOut,
+    Unanswered,
 )
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.openshift import etcd_pod
@@ -25,6 +26,7 @@ from etcdtui.remote.runner import Completed, Runner, Stream
 
 PREFER = 0.8  # seconds that SSH has before the API is tried as well
 AGAIN = 30.0  # seconds between retries of SSH while the API is in use
+API_AGAIN = 2.0  # the same for the API while neither works: single requests fail when etcd is unhealthy
 RESTART = 4.0  # seconds for a stream through the API to reconnect
 OPEN = 90.0  # seconds for a debug pod to start and run a first command
 CONNECT = 8.0  # seconds for a new connection to be made
@@ -60,6 +62,9 @@ class HostWay:
         self._worked = False  # SSH has worked in this run
         self._try_again = False  # a reconnection was requested
         self._renew = False  # the next ping needs a new connection
+        self.chosen = threading.Event()  # set once it is known which transport commands should take
+        if ssh is None or api is None:
+            self.chosen.set()
 
     @property
     def reach(self) -> Reach:
@@ -119,13 +124,16 @@ class HostWay:
             self._forget_tries()
         if self.reach is Reach.API and self._echo is not None and self._attempt(Reach.SSH).good:
             self._take(Reach.SSH)
-        if self._echo is not None:
+        if self._echo is not None or self.reach is Reach.DEBUG_POD:
             try:
                 return self._beat(timeout)
             except EtcdTuiError:
                 self._let_go()
                 self._forget_tries()
-        return self._take(self._first(timeout)).ping(timeout)
+        try:
+            return self._take(self._first(timeout)).ping(timeout)
+        finally:
+            self.chosen.set()
 
     def _beat(self, timeout: float) -> float:
         if self._in_use is Reach.SSH:
@@ -173,6 +181,7 @@ class HostWay:
                 echo.close()
 
     def close(self) -> None:
+        self.chosen.set()
         for runner in (self._ssh, self._api):
             if runner is not None:
                 runner.close()
@@ -196,19 +205,24 @@ class HostWay:
                 api = self._attempt(Reach.API)
             if api is not None and api.good:
                 return Reach.API
-            if api is not None and ssh.error is not None and api.error is not None:
-                # An API server that is down says nothing about the host.
-                tells = self._worked or isinstance(api.error, ConnectionRefused | NameUnknown | TimedOut)
-                self._in_use = Reach.SSH if tells else Reach.API
-                raise (ssh.error if tells else api.error).with_traceback(None)
-            if waited >= timeout:
-                raise TimedOut(f"{self.host} answers neither over SSH nor through the API.")
+            if waited >= timeout or (api is not None and ssh.error and api.error):
+                raise self._choose_error(ssh.error, api.error if api else None).with_traceback(None)
             self._news.wait(min(timeout, PREFER if api is None else timeout) - waited)
+
+    def _choose_error(self, ssh: EtcdTuiError | None, api: EtcdTuiError | None) -> EtcdTuiError:
+        """The error that says more about the host; None stands for silence so far."""
+        # An API server that is down says nothing about it, and neither does SSH where that never worked.
+        down = isinstance(api, ConnectionRefused | NameUnknown | TimedOut) and not isinstance(api, Unanswered)
+        by_ssh = self._worked or down or not (ssh or api)
+        self._in_use = Reach.SSH if by_ssh else Reach.API
+        silence = TimedOut(f"{self.host} answers neither over SSH nor through the API.")
+        return (ssh if by_ssh else api) or silence
 
     def _attempt(self, reach: Reach) -> _Attempt:
         """The attempt under way, or the last one if it is recent enough."""
         tried = self._tries.get(reach)
-        if tried is not None and tried.over and time.monotonic() - tried.ended > AGAIN:
+        again = AGAIN if reach is Reach.SSH else API_AGAIN
+        if tried is not None and tried.over and time.monotonic() - tried.ended > again:
             tried.echo.close()
             tried = None
         if tried is None:

@@ -24,7 +24,7 @@ from etcdtui.monitoring.problems import problem_of
 from etcdtui.monitoring.query_host import QueryHost
 from etcdtui.openshift import pod_containers
 from etcdtui.openshift.api_objects import PODS
-from etcdtui.openshift.etcd_pod import pod_on
+from etcdtui.openshift.etcd_pod import is_exec, pod_on
 from etcdtui.openshift.facade import script_failed
 from etcdtui.openshift.host.host_clock import Asked
 from etcdtui.openshift.host.probe_output import parse_machine, parse_member, parse_try
@@ -216,8 +216,8 @@ class _Round:
             raise script_failed(host.name, completed.status, completed.err())
         asked = Asked(began, self._clock())
         own: HostSeen = parse_member(completed.stdout, host.name, layout, asked)
-        if not host.reach.whole:
-            own = replace(own, runtime=True, containers=self._by_pod(host))
+        if is_exec(layout.sudo):
+            own = replace(own, runtime=True, whole=False, containers=self._by_pod(host))
         return Probe(own=own)
 
     def _by_pod(self, host: HostView) -> tuple[ContainerSeen, ...]:
@@ -226,7 +226,7 @@ class _Round:
         logs = []
         for query in pod_containers.queries():
             try:
-                logs.append(api.text(f"{path}/log", query, timeout=(1.5, 2.5)))
+                logs.append(api.text(f"{path}/log", query))
             except (NotFound, UnexpectedOutput):  # no previous container, or its log is gone
                 logs.append("")
         return pod_containers.containers_of(api.get(path), logs, self._clock())

@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
+from etcdtui.model.cluster.member_state import MemberState, member_rows
+from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.problems import Fault
 from etcdtui.model.readings import Reading
+
+DOUBT = 3.0  # seconds for which a timeout or a lost quorum is checked again: load and elections pass
 
 
 def settled(view: ClusterView) -> bool:
@@ -27,9 +31,24 @@ def settled(view: ClusterView) -> bool:
         return True
     if not all(_said(host.facts) for host in reached):
         return False
-    if not view.speaking:
-        return True
+    if not view.speaking:  # else a query host is about to be chosen
+        return all(host.facts.problem or host.missing for host in reached)
     return members_asked(view)
+
+
+def has_verdict(view: ClusterView) -> bool:
+    """Whether etcd was asked, or no source is left that could lead to it."""
+    problems = (host.link.problem or host.facts.problem for host in view.hosts if host.reach is Reach.API)
+    retried = view.api.problem is None and any(p is not None and p.fault is Fault.SILENT for p in problems)
+    return members_asked(view) or (settled(view) and not retried)
+
+
+def is_confirmed(view: ClusterView) -> bool:
+    """Whether the verdict rests on answers, or on lasting silence. One timeout may be the way's."""
+    late = (MemberState.SILENT, MemberState.ISOLATED, MemberState.UNKNOWN)
+    return not any(
+        row.state in late and view.now - (row.since or view.now) < DOUBT for row in member_rows(view)
+    )
 
 
 def ssh_tried(view: ClusterView) -> bool:

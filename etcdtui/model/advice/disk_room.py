@@ -8,7 +8,7 @@ from etcdtui.model.advice.growth_rate import GrowthRate, growing
 from etcdtui.model.cluster.platform import DiskSpace
 from etcdtui.model.cluster.view import ClusterView, HostView
 
-LEAST_FREE = 0.1  # share of the disk that a backup and a defragmentation need
+LEAST_FREE = 0.17  # share of the disk; below 15 % the kubelet evicts pods
 SOON = 7 * 86400.0  # seconds to a full disk below which it is reported
 LEAST_SEEN = 2 * 3600.0  # seconds of history needed for a forecast
 AHEAD = 8  # a forecast reaches at most this many times as far as the history

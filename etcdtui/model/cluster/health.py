@@ -14,7 +14,7 @@ from etcdtui.model.cluster.quorum import Quorum, quorum_of
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.topology import keeper
 from etcdtui.model.cluster.view import FRESH, FRESH_API, ClusterView, HostView
-from etcdtui.model.problems import Fault
+from etcdtui.model.problems import ACCESS, Fault
 
 __all__ = ["ClusterHealth", "Level", "MemberHealth", "MemberState", "in_words", "is_slow", "judge"]
 
@@ -193,6 +193,18 @@ def _by_operator(view: ClusterView, rows: tuple[MemberHealth, ...], seen: Quorum
     return ClusterHealth(level, quorum, sentence, "operator", view.api.age(view.now), rows, nodes)
 
 
+def advise_access(view: ClusterView) -> str:
+    """The next step where the login to the API keeps etcd from being asked; else empty."""
+    if any(host.reach is Reach.SSH for host in view.hosts):
+        return ""
+    for problem in (view.api.problem, *(host.link.problem for host in view.hosts)):
+        if problem is not None and problem.fault in ACCESS:
+            return problem.hint
+    if view.api.value and view.api.value.missing and not view.hosts:
+        return "Log in with the cluster role cluster-reader, or name a node: --ssh core@HOST"
+    return ""
+
+
 def _why_unknown(view: ClusterView) -> str:
     other = keeper(view)
     if other is not None and other.hosted:
@@ -209,4 +221,6 @@ def _why_unknown(view: ClusterView) -> str:
             return f"{way}, but etcd cannot be asked from {host.name}: {host.missing[0]}"
     if view.api_configured and view.api.problem and not view.hosts:
         return f"The API does not answer: {view.api.problem.message}"
+    if view.api.value and view.api.value.missing and not view.hosts:
+        return "The API shows this login no control plane node."
     return "No answer yet."

@@ -13,10 +13,11 @@ from etcdtui.model.cluster.health import Level, MemberState, in_words
 from etcdtui.model.cluster.latency import COMMIT_ALERT, FSYNC_ALERT
 from etcdtui.model.diagnosis import early_rules as early
 from etcdtui.model.diagnosis import unreachable_rules as silence
-from etcdtui.model.diagnosis.causes import Advice, Cause, Diagnosis, Sure
+from etcdtui.model.diagnosis.causes import START_WITHOUT_API, Advice, Cause, Diagnosis, Sure
 from etcdtui.model.diagnosis.evidence import NO_WAY, Evidence, hosts_of
 from etcdtui.model.diagnosis.probe import Port, Try
 from etcdtui.model.diagnosis.unreachable_rules import seen_by
+from etcdtui.model.diagnosis.unread_host_rules import diagnose_unread_host
 from etcdtui.model.problems import Fault
 from etcdtui.text import age, listed, milliseconds
 
@@ -209,6 +210,18 @@ def _alarm(e: Evidence) -> Diagnosis | None:
     return Diagnosis(Cause.QUOTA, what, because, Sure.CERTAIN)
 
 
+def _diagnose_kubelet(e: Evidence) -> Diagnosis | None:
+    """Containers keep running without it, and the node stays Ready for 40 s."""
+    if not e.kubelet_trouble or not e.row.well:
+        return None
+    what = f"kubelet of {e.name} {e.kubelet_trouble}, etcd still runs"
+    risk = "nothing restarts etcd if it ends"
+    if e.probe.own_problem is None:
+        return Diagnosis(Cause.KUBELET_STOPPED, what, (risk,), Sure.CERTAIN)
+    because = (e.probe.own_problem.message.rstrip("."), risk)
+    return Diagnosis(Cause.KUBELET_STOPPED, what, because, step=START_WITHOUT_API)
+
+
 def clock(e: Evidence) -> Diagnosis | None:
     offset = e.clock_offset
     if offset is None or abs(offset) <= CLOCK_LIMIT:
@@ -272,7 +285,8 @@ def _well(e: Evidence) -> Diagnosis | None:
     # A slow response has no clock reading, and an earlier reading is outdated.
     timeless = own is not None and own.clock_offset is None
     unseen = "; its clock could not be read" if timeless else ""
-    unseen = "; its host is unreachable" if e.probe.own_problem is not None else unseen
+    if e.probe.own_problem is not None:
+        unseen = "; its host cannot be read through the API" if e.by_api else "; its host is unreachable"
     return Diagnosis(
         Cause.NOTHING,
         f"{e.name} is healthy{unseen}",
@@ -306,9 +320,11 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     _leaderless,
     silence.starting,
     silence.network,
+    diagnose_unread_host,
     silence.silent,
     silence.unasked,
     _alarm,
+    _diagnose_kubelet,
     clock,
     _slow,
     _behind,

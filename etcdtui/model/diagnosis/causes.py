@@ -57,6 +57,7 @@ class Cause(StrEnum):
     NODE_DOWN = "node down"
     MANIFEST_AWAY = "manifest taken away"
     PROCESS_ENDED = "process ended"
+    KUBELET_STOPPED = "kubelet stopped"
     CRASH_LOOP = "crash loop"
     FROZEN = "frozen"
     HUNG = "hangs"
@@ -107,12 +108,14 @@ _MACHINE, _CRASH = Case.MACHINE, Case.CRASH_LOOP
 # takes more than a command.
 _NEW_SECRET = "oc delete secret -n openshift-etcd {secret}"
 _NEW_ONE = "Have a new one issued. Do not replace the member"
+START_KUBELET = "sudo systemctl start kubelet"
+START_WITHOUT_API = "Start the kubelet over SSH or its console"
 
 TREATMENTS: dict[Cause, Treatment] = {
     Cause.NOTHING: Treatment(Advice.LEAVE, "No action needed"),
     Cause.UNKNOWN: Treatment(Advice.LEAVE, "Read its log (l), then diagnose again (r). Do not remove it"),
     Cause.ASKING: Treatment(Advice.WAIT, "Wait: a busy host answers late"),
-    Cause.UNASKED: Treatment(Advice.LEAVE, "Repair the SSH access to a control plane host first"),
+    Cause.UNASKED: Treatment(Advice.LEAVE, "Repair the access to a host first: SSH, or the API"),
     Cause.GONE: Treatment(Advice.LEAVE, "Compare the member list with what you expect"),
     Cause.UNSTARTED: Treatment(Advice.WAIT, "Wait until it is started. It already counts for the quorum"),
     Cause.STARTING: Treatment(Advice.WAIT, "Wait up to 3 minutes. Do not restart it"),
@@ -143,6 +146,7 @@ TREATMENTS: dict[Cause, Treatment] = {
     Cause.PROCESS_ENDED: Treatment(
         Advice.RESTART, "Restart the kubelet, which starts etcd", "sudo systemctl restart kubelet"
     ),
+    Cause.KUBELET_STOPPED: Treatment(Advice.REPAIR, "Start the kubelet", START_KUBELET),
     Cause.CRASH_LOOP: Treatment(
         Advice.REPLACE, "Read its log (l). If that shows no repair, replace the member", case=_CRASH
     ),
@@ -210,6 +214,7 @@ TREATMENTS: dict[Cause, Treatment] = {
 REPAIRED_HERE = frozenset(
     {
         Cause.PROCESS_ENDED,
+        Cause.KUBELET_STOPPED,
         Cause.FROZEN,
         Cause.HUNG,
         Cause.MANIFEST_AWAY,
@@ -225,6 +230,18 @@ REPAIRED_HERE = frozenset(
     }
 )
 """Causes that etcdtui can plan a repair for."""
+
+NEED_SSH = frozenset(
+    {
+        Cause.PROCESS_ENDED,
+        Cause.KUBELET_STOPPED,
+        Cause.CLOCK,
+        Cause.CLOCK_ALONE,
+        Cause.DISK_FULL,
+        Cause.DISK_FILLS,
+    }
+)
+"""A debug pod needs the kubelet. The other plans need facts from the host, and planning makes no pod."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState
 from etcdtui.model.cluster.platform import NodeFacts, TimeSource
+from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.model.diagnosis.probe import ContainerSeen, Port, Probe, Signature, Try
 from etcdtui.model.diagnosis.replaced_machine import stranger
@@ -121,10 +122,26 @@ class Evidence:
         link = self.row.host.link if self.row.host else None
         if link is not None and link.problem is None and (link.at or 0.0) >= self.probe.began:
             return False  # it responded meanwhile, but too slowly for the probe
-        problems = (self.probe.own_problem, link.problem if link else None)
-        # Where its ports refuse connections, the machine runs, and its kubelet alone is stopped.
-        faults = UNREACHED if self.all_are(Fault.REFUSED) else UNREACHED | {Fault.KUBELET}
-        return any(problem is not None and problem.fault in faults for problem in problems)
+        faults = {p.fault for p in (self.probe.own_problem, link.problem if link else None) if p}
+        if not self.by_api:
+            return bool(faults & UNREACHED)
+        if self.all_are(Fault.REFUSED):
+            return False  # the machine runs
+        # Any other error may be the API server's own.
+        node_down = self.node_gone or (self.node is not None and not self.node.ready)
+        return Fault.KUBELET in faults or (bool(faults) and node_down)
+
+    @property
+    def by_api(self) -> bool:
+        return self.row.host is not None and self.row.host.reach is not Reach.SSH
+
+    @property
+    def kubelet_trouble(self) -> str:
+        """Predicate of a sentence about its kubelet; empty unless that is known to be down."""
+        own, problem = self.probe.own, self.probe.own_problem
+        if own is not None and own.kubelet in ("inactive", "failed"):
+            return f"is {own.kubelet}"
+        return "does not answer" if problem is not None and problem.fault is Fault.KUBELET else ""
 
     @property
     def other_host(self) -> bool:

@@ -9,7 +9,6 @@ from enum import StrEnum
 from etcdtui.model.advice.member_return import LAGGING
 from etcdtui.model.cluster.health import MemberState
 from etcdtui.model.cluster.latency import COMMIT_ADVICE, COMMIT_ALERT, FSYNC_ADVICE, FSYNC_ALERT
-from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.diagnosis.cause_rules import CLOCK_LIMIT
 from etcdtui.model.diagnosis.evidence import Evidence, hosts_of
 from etcdtui.model.diagnosis.probe import Try
@@ -40,8 +39,7 @@ class Layer:
 
 def layers_of(e: Evidence) -> tuple[Layer, ...]:
     """All layers, outermost first."""
-    by_api = e.row.host is not None and e.row.host.reach is not Reach.SSH
-    return tuple(_layer("API" if by_api and build is _ssh else name, build(e)) for name, build in _LAYERS)
+    return tuple(_layer("API" if e.by_api and build is _ssh else name, build(e)) for name, build in _LAYERS)
 
 
 _Seen = tuple[Outcome, str, Sequence[str]]

@@ -141,6 +141,7 @@ class HostSeen:
     disk: DiskSpace | None = None
     load: float | None = None  # runnable processes for each processor, averaged over a minute
     time_source: TimeSource | None = None  # None without chrony
+    whole: bool = True  # False: seen from etcd's pod, which shows neither processes nor services
 
     @property
     def container(self) -> ContainerSeen | None:

@@ -9,7 +9,16 @@ from etcdtui.model.advice.certificate_expiry import expiring
 from etcdtui.model.cluster.health import Level, judge
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.cause_rules import clock, diagnose
-from etcdtui.model.diagnosis.causes import TREATMENTS, Advice, Case, Cause, Diagnosis, Sure
+from etcdtui.model.diagnosis.causes import (
+    NEED_SSH,
+    REPAIRED_HERE,
+    TREATMENTS,
+    Advice,
+    Case,
+    Cause,
+    Diagnosis,
+    Sure,
+)
 from etcdtui.model.diagnosis.early_rules import drifting_clock
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.layers import Layer, Outcome, layers_of
@@ -51,6 +60,12 @@ class Examination:
     case: Case = Case.NONE
     because: tuple[str, ...] = ()
     complete: bool = True
+    needs_ssh: bool = False  # its repair cannot be done through the API, the only way to its host
+
+    @property
+    def repairable(self) -> bool:
+        """Whether etcdtui can plan its repair."""
+        return self.cause in REPAIRED_HERE and not self.needs_ssh
 
     @property
     def sentence(self) -> str:
@@ -137,6 +152,7 @@ def _examination(e: Evidence, found: Diagnosis) -> Examination:
         case,
         found.because,
         e.probe.complete,
+        e.by_api and found.cause in NEED_SSH,
     )
 
 

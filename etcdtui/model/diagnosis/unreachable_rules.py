@@ -7,8 +7,7 @@ crashing or frozen process, and a broken network path.
 from __future__ import annotations
 
 from etcdtui.model.cluster.health import Level, in_words
-from etcdtui.model.cluster.reach import Reach
-from etcdtui.model.diagnosis.causes import Advice, Cause, Diagnosis, Sure
+from etcdtui.model.diagnosis.causes import START_KUBELET, Advice, Cause, Diagnosis, Sure
 from etcdtui.model.diagnosis.evidence import NO_WAY, Evidence, hosts_of
 from etcdtui.model.diagnosis.probe import ContainerSeen, MachineSeen, Startup, Try
 from etcdtui.model.problems import Fault
@@ -52,8 +51,7 @@ def machine(e: Evidence) -> Diagnosis | None:
         )
     if e.tries and not e.unreached:
         return None
-    by_api = e.row.host is not None and e.row.host.reach is not Reach.SSH
-    fails = f"{e.host_name} is not reachable through the API" if by_api else f"SSH to {e.host_name} fails"
+    fails = f"{e.host_name} is not reachable through the API" if e.by_api else f"SSH to {e.host_name} fails"
     because = [fails, *seen_by(e)]
     told = e.probe.machine
     if any(t.connected for t in e.tries) and not e.node_gone:
@@ -186,14 +184,14 @@ def ended(e: Evidence) -> Diagnosis | None:
     own, container, pod = e.probe.own, e.container, e.row.pod
     if own is None or not own.runtime or e.running or e.row.current:
         return None
-    if own.kubelet in ("inactive", "failed"):
+    if e.kubelet_trouble:
         return Diagnosis(
             Cause.PROCESS_ENDED,
-            f"etcd on {e.name} stopped{_code(container)}, its kubelet is {own.kubelet}",
+            f"etcd on {e.name} stopped{_code(container)}, its kubelet {e.kubelet_trouble}",
             ("no etcd container runs", *seen_by(e)),
             Sure.CERTAIN,
             "Start the kubelet, which starts etcd",
-            "sudo systemctl start kubelet",
+            START_KUBELET,
         )
     if container is None:
         because = ("its static pod manifest exists, an etcd container does not", *seen_by(e))
@@ -324,7 +322,12 @@ def _unanswered(e: Evidence, because: tuple[str, ...]) -> Diagnosis:
     no_quorum = e.health.level is Level.NO_QUORUM
     if no_quorum and (waits := _waiting(e, because)):
         return waits  # that explains the silence, however busy the host is
-    load = e.probe.own.load if e.probe.own else None
+    own = e.probe.own
+    if own is not None and not own.whole and not no_quorum:
+        what = f"etcd on {e.name} is not responding: it is suspended, hangs, or lacks CPU"
+        unseen = "the API does not show its process; the repair reads it from a debug pod first"
+        return Diagnosis(Cause.HUNG, what, (*because, unseen), Sure.UNSURE, command="", by_silence=True)
+    load = own.load if own else None
     if load is not None and load >= BUSY:
         what = f"host of {e.name} is overloaded, etcd is not responding"
         told = f"{load:.0f} processes wait for each of its CPUs"

@@ -7,12 +7,13 @@ from collections.abc import Iterator
 from etcdtui import text
 from etcdtui.model.cluster.etcd_versions import landmines
 from etcdtui.model.cluster.health import ClusterHealth, Level, MemberHealth, MemberState
+from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding, Rule, Severity, member_key, only_leaderless
 from etcdtui.model.problems import Fault
 from etcdtui.model.write_keys import WriteKey
 
-HOST_DOWN = frozenset({Fault.SILENT, Fault.UNREACHABLE, Fault.REFUSED, Fault.KUBELET})
+HOST_DOWN = frozenset({Fault.SILENT, Fault.UNREACHABLE, Fault.REFUSED, Fault.KUBELET, Fault.NO_POD})
 
 
 def failed(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -56,7 +57,11 @@ def _duplicate(view: ClusterView, health: ClusterHealth, row: MemberHealth) -> s
 
 def _trouble(row: MemberHealth, now: float) -> str:
     """The problem in one line."""
-    host_down = row.host is not None and row.host.link.problem and row.host.link.problem.fault in HOST_DOWN
+    link = row.host.link.problem if row.host else None
+    # Through the API, any other fault may be the API server's own.
+    host_down = link and link.fault in (
+        HOST_DOWN if row.host and row.host.reach is Reach.SSH else {Fault.KUBELET}
+    )
     fault = row.problem.fault if row.problem else None
     match row.state:
         # A refused connection proves that the host responds, even if SSH timed out.

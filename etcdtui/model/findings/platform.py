@@ -159,6 +159,16 @@ def nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 member_id=member.id if member else None,
                 effect_of=(member_key(member),) if member else ("voters",),
             )
+        elif node.disk_pressure:
+            yield Finding(
+                3,
+                f"pressure-{node.name}",
+                Severity.WARNING,
+                f"Node {text.clean(node.name)} has disk pressure: its kubelet evicts pods.",
+                "By default etcd shares that disk.",
+                "Free space there, over SSH: sudo du -xhd2 /var | sort -h | tail",
+                node.name,
+            )
     for one in leaving(facts):
         yield Finding(
             5,

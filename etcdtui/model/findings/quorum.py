@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
-from etcdtui.model.cluster.health import ClusterHealth, Level, MemberHealth, MemberState
-from etcdtui.model.cluster.reach import Reach
+from etcdtui.model.cluster.health import ClusterHealth, Level, MemberHealth, MemberState, advise_access
 from etcdtui.model.cluster.topology import keeper
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import (
@@ -18,7 +17,6 @@ from etcdtui.model.findings.finding import (
     failed_members,
     member_key,
 )
-from etcdtui.model.problems import ACCESS
 from etcdtui.model.write_keys import WriteKey
 
 
@@ -47,7 +45,7 @@ def quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Severity.CRITICAL,
             "The state of etcd is unknown.",
             health.sentence,
-            _way_in(view),
+            advise_access(view) or "Repair the access to a host or to the API first: see the other findings.",
             effect_of=(NO_HOST, NO_NETWORK),
         )
     elif health.nodes:
@@ -63,14 +61,6 @@ def quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             f"Do not reboot any control plane node. Recover {names or 'the failed member'} first.",
             effect_of=tuple(member_key(row.member) for row in failed_members(health)),
         )
-
-
-def _way_in(view: ClusterView) -> str:
-    """How to restore access. If everything depends on the API login: the advice of the API error."""
-    problem = view.api.problem
-    if problem is not None and problem.fault in ACCESS and all(h.reach is not Reach.SSH for h in view.hosts):
-        return problem.hint
-    return "Repair the access to a host or to the API first: see the other findings."
 
 
 def missing_for_quorum(health: ClusterHealth) -> int:

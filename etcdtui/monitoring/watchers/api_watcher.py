@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
 FACTS_EVERY = 10.0  # seconds
 PROBE = 3.0  # seconds; a busy server needs more than one
+CACHED = (("resourceVersion", "0"),)  # from the API server's memory, which needs no answer of etcd
 FIRST_PAUSE, LONGEST_PAUSE = 5.0, 120.0  # seconds between two logins; doubled after each failure
 
 
@@ -92,7 +93,7 @@ class ApiWatcher(Watcher):
         self._well = False
         if not self._named:
             with suppress(Forbidden, NotFound):
-                self._on_nodes(parse_nodes(api.get_list(NODES)))
+                self._on_nodes(parse_nodes(api.get_list(NODES, CACHED)))
             self._named = True
         from etcdtui.openshift.csrs import pending_count  # the first frame needs none
 

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from etcdtui.config.clusters import Host
-from etcdtui.errors import EtcdTuiError, HostKeyUnknown
+from etcdtui.errors import EtcdTuiError, HostKeyUnknown, Unanswered
 from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import HostView
@@ -123,6 +123,7 @@ class HostWatcher(Watcher):
         self._looked_in = way.looking
 
     def round(self) -> None:
+        self._way.chosen.wait(CONNECT)  # else a closed SSH port would count as the host's answer
         reach = self._way.reach
         try:
             facts = self._facts()
@@ -204,6 +205,8 @@ class HostWatcher(Watcher):
 
     def failed(self, error: EtcdTuiError) -> None:
         self._access = self._looked = None
+        if isinstance(error, Unanswered):  # the next request may reach a healthy member
+            self.poke()
         problem = problem_of(error)
         self.state.host(
             self._host.name, lambda h: replace(h, facts=h.facts.failed(problem, self.state.clock()))

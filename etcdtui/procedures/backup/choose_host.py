@@ -7,7 +7,7 @@ from enum import IntEnum, auto
 
 from etcdtui.model.advice.departures import leaving
 from etcdtui.model.advice.member_return import LAGGING, pod_ready
-from etcdtui.model.cluster.health import Level, MemberHealth, MemberState, judge
+from etcdtui.model.cluster.health import Level, MemberHealth, MemberState, advise_access, judge
 from etcdtui.model.cluster.platform import OPERATORS, ApiFacts, DiskSpace, HostFacts
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.topology import keeper
@@ -75,6 +75,8 @@ def obstacle(view: ClusterView) -> tuple[str, str] | None:
             f"{view.name} has no quorum: {health.sentence} cluster-backup.sh is for a cluster that works.",
             "Before anything else is tried, keep a copy of the folder /var/lib/etcd/member of every host.",
         )
+    if not view.speaking and (advice := advise_access(view)):
+        return f"Cannot back up {view.name}: this login has no access to etcd.", advice
     if health.level is Level.UNKNOWN:
         return (
             f"It is not known whether {view.name} is healthy: {health.sentence}",
@@ -175,7 +177,7 @@ def assess(view: ClusterView, host: HostView, layout: Layout, need: int) -> Cand
     if host.link.problem is not None:
         by = "by SSH" if host.reach is Reach.SSH else "through the API"
         why = f"{host.name} cannot be reached {by}: {host.link.problem.message.rstrip('.')}"
-        return Unfit(why, Lack.SSH)
+        return Unfit(why, Lack.SSH if host.reach is Reach.SSH else Lack.OTHER)
     if host.link.at is None:
         return Unfit(f"{host.name} has not answered yet")
     row = member_on(view, host)

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.maintenance import safe_to_take_one_down
 from etcdtui.model.backups.host_files import join
+from etcdtui.model.backups.locations import LocationKind
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
@@ -154,7 +155,14 @@ def _summary(view: ClusterView, best: choice.Candidate, decided: BackupDecision)
         ("To", to),
         ("Rollout", choice.rollout_word(view)),
         *((("Failed", listed(ill)),) if (ill := choice.unhealthy(view)) else ()),
+        *(("Store fails", problem) for problem in find_store_problems(view, decided.stores)),
     )
+
+
+def find_store_problems(view: ClusterView, names: Sequence[str]) -> list[str]:
+    """Why these stores cannot be listed. Their upload will fail, but the backup is still worth taking."""
+    stores = (seen for seen in view.places if seen.place.kind is LocationKind.STORE)
+    return [clean(str(s.sets.problem), 400) for s in stores if s.place.name in names and s.sets.problem]
 
 
 def _choose(

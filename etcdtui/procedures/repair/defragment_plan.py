@@ -15,7 +15,7 @@ from etcdtui.model.advice.defragmentation import (
     is_only_full,
     may_defragment,
 )
-from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.health import advise_access, judge
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.problems import ACCESS
 from etcdtui.openshift.defragmentation import SWITCH, defragments
@@ -53,7 +53,9 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str) -> Proce
         for problem in (host.link.problem for host in view.hosts):
             if problem is not None and problem.fault in ACCESS:
                 raise NotAllowed(f"No member can be defragmented: {problem.message}", problem.hint)
-        raise NotAllowed("No member tells the size of its database now.", "See its findings.")
+        raise NotAllowed(
+            "No member tells the size of its database now.", advise_access(view) or "See its findings."
+        )
     if full := next(filter(is_only_full, databases), None):
         raise NotAllowed(
             f"A defragmentation alone does not end the alarm {NOSPACE}.",

@@ -26,11 +26,14 @@ def still(decided: RepairDecision) -> Check:
     def check(world: StepContext) -> CheckResult:
         probe = world.examine(decided.member, lambda seen: None)
         found = examine(world.view(), decided.member, probe)
-        if found.cause is decided.cause:
+        if probe.own is not None and not probe.own.whole and decided.argv:
+            return CheckResult(False, unknown(decided.host))
+        # Only the host tells these two apart, and their repair is the same.
+        if found.cause is decided.cause or (decided.cause, found.cause) == (Cause.HUNG, Cause.FROZEN):
             return CheckResult(True, f"{found.trouble}.")
         if found.cause is Cause.NOTHING:
             return CheckResult(False, f"{decided.name} is healthy: no repair is needed.")
-        return CheckResult(False, f"The cause is another one by now: {found.what}. Plan again.")
+        return CheckResult(False, f"The cause is another one by now: {found.sentence}")
 
     return check
 

@@ -53,10 +53,12 @@ class RepairRequest:
         found = examine(view, member_id, probe)
         if found.cause is Cause.QUOTA:
             return NospaceRequest().plan(context)
-        if found.cause is Cause.NOTHING and (made := _requests(context, row.member.name)):
+        # To the API, a kubelet that waits for its certificate looks like a stopped one.
+        unseen = found.cause is Cause.KUBELET_STOPPED and found.needs_ssh
+        if (found.cause is Cause.NOTHING or unseen) and (made := _requests(context, row.member.name)):
             return made
         repair = REPAIRS.get(found.cause)
-        if repair is None or row.host is None:
+        if repair is None or row.host is None or found.needs_ssh:
             raise _no_repair(found, quorum=judge(view).level is not Level.NO_QUORUM)
         host = row.host.name
         decided = RepairDecision(
@@ -125,6 +127,10 @@ def _no_repair(found: Examination, *, quorum: bool) -> NotAllowed:
     if found.cause is Cause.NOTHING:
         return NothingToDo(f"{what}: no repair is needed.")
     step = f"{found.step}: {found.command}" if found.command else f"{found.step}."
+    if found.needs_ssh:
+        return NotAllowed(f"{what}. Its repair needs SSH.", step)
+    if found.cause in (Cause.UNKNOWN, Cause.UNASKED) and found.because:
+        return NotAllowed(f"{what}. {found.because[0].rstrip('.')}.", step)
     if found.advice is Advice.REPLACE:
         how = " Mark it with x, then :replace." if quorum else ""
         return NotAllowed(f"{what}. It cannot be repaired in place.", f"{step}{how}")

@@ -28,13 +28,15 @@ class Repair:
     steps: Callable[[RepairDecision], tuple[Step, ...]]
 
 
+_KUBELET = Repair(start.decide_kubelet, start.kubelet_steps)
 _CONTAINER = Repair(start.decide_container, start.container_steps)
 _CERTIFICATE = Repair(certificates.decide, certificates.steps)
 _CLOCK = Repair(clock.decide, clock.steps)
 _DISK = Repair(disk.decide, disk.steps)
 
 REPAIRS: dict[Cause, Repair] = {
-    Cause.PROCESS_ENDED: Repair(start.decide_kubelet, start.kubelet_steps),
+    Cause.PROCESS_ENDED: _KUBELET,
+    Cause.KUBELET_STOPPED: _KUBELET,
     Cause.FROZEN: _CONTAINER,
     Cause.HUNG: _CONTAINER,
     Cause.MANIFEST_AWAY: Repair(start.decide_manifest, start.manifest_steps),

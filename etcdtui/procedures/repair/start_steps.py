@@ -7,7 +7,9 @@ from dataclasses import replace
 from etcdtui.errors import NotAllowed
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.diagnosis.probe import Probe
+from etcdtui.openshift.api_objects import ETCD
 from etcdtui.openshift.host import repair_scripts as scripts
+from etcdtui.openshift.operators import parse_rollout
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Gate, Step
 from etcdtui.procedures.repair import member_checks as checks
@@ -75,15 +77,27 @@ def container_steps(decided: RepairDecision) -> tuple[Step, ...]:
 
 def decide_manifest(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> RepairDecision:
     """Raises NotAllowed if no manifest is found."""
-    state = checks.host_state(world, decided)
-    if state is None or state.best is None:
+    if probe.own is not None and probe.own.whole:
+        state = checks.host_state(world, decided)
+        source = state.best.path if state and state.best else ""
+    else:
+        source = _find_installed_manifest(world, decided)
+    if not source:
         raise NotAllowed(
             f"No static pod manifest of etcd was found on {decided.host}.",
             "Ask who moved it, or force an etcd redeployment: its operator writes a new one.",
         )
-    source, listed = state.best.path, checks.in_member_list(decided)(world).allowed
+    listed = checks.in_member_list(decided)(world).allowed
     argv = scripts.put_back(decided.layout, source)
     return replace(decided, argv=argv, source=source, platform={"listed": listed})
+
+
+def _find_installed_manifest(world: ClusterAccess, decided: RepairDecision) -> str:
+    """The manifest of the revision that the operator reports for the node; empty if there is none."""
+    for node in parse_rollout(world.objects().get(ETCD)).nodes:
+        if node.name == decided.name and (revision := node.target or node.current):
+            return f"{decided.layout.at(decided.layout.resources)}/etcd-pod-{revision}/{scripts.MANIFEST}"
+    return ""
 
 
 def manifest_steps(decided: RepairDecision) -> tuple[Step, ...]:

@@ -10,7 +10,7 @@ from etcdtui.model.advice.surplus_member import surplus
 from etcdtui.model.cluster.health import MemberHealth, MemberState, judge
 from etcdtui.model.cluster.topology import keeper
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import REPAIRED_HERE, Advice
+from etcdtui.model.diagnosis.causes import Advice
 from etcdtui.model.diagnosis.probe import MachineSeen, Probe
 from etcdtui.model.diagnosis.report import Examination, examine
 from etcdtui.model.members import Member
@@ -86,7 +86,7 @@ def _first(row: MemberHealth, signs: Sequence[Sign]) -> str:
 def _discouraged(seen: Examination, sums: str) -> Judgement:
     """A smaller repair is enough; where etcdtui plans it, its key is named."""
     command = ManualCommand(seen.command, seen.host) if seen.command else None
-    if seen.cause in REPAIRED_HERE:
+    if seen.repairable:
         key = f"F on {seen.name}"
         told = f"{seen.what}. {key}: {seen.step[:1].lower()}{seen.step[1:]}."
         warning = f"{seen.what}. {seen.step}: esc, then {key}."

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from etcdtui.model.diagnosis.causes import REPAIRED_HERE
 from etcdtui.model.diagnosis.probe import Probe
 from etcdtui.model.diagnosis.report import Advice, Case, Cause, Examination, Layer, Outcome, Sure
 from etcdtui.model.write_keys import WriteKey
@@ -67,7 +66,7 @@ def verdict(seen: Examination, read_only: bool, quorum: bool) -> list[Paragraph]
 
 def _planned_by(seen: Examination, quorum: bool) -> WriteKey | None:
     """The key that plans what is advised."""
-    if seen.cause in REPAIRED_HERE:
+    if seen.repairable:
         return WriteKey.REPAIR
     return WriteKey.REPLACE if quorum and seen.advice in {Advice.REPLACE, Advice.REMOVE} else None
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from typing import Any, cast
+from unittest.mock import Mock
 
 from etcdtui.config.clusters import Host
 from etcdtui.model.cluster.reach import Reach
@@ -21,7 +22,7 @@ class ChangingWay:
     layout = Layout()
 
     def __init__(self) -> None:
-        self.reach = Reach.SSH
+        self.reach, self.chosen = Reach.SSH, Mock()
 
     @property
     def looking(self) -> Layout:

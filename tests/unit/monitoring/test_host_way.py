@@ -6,6 +6,7 @@ import threading
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -17,6 +18,7 @@ from etcdtui.errors import (
     HostKeyUnknown,
     NotFound,
     TimedOut,
+    Unanswered,
     Unreachable,
 )
 from etcdtui.model.cluster.platform import HostFacts
@@ -247,7 +249,7 @@ def test_a_forwarded_port_is_not_taken_for_the_host(tmp_path: Path, line: str, b
 def test_a_debug_pod_that_goes_while_its_host_is_read_is_no_trouble(monkeypatch: pytest.MonkeyPatch) -> None:
     board = ClusterState(ClusterSettings("prod", False, False))
     board.add_host("masternode1", "10.0.0.1")
-    way = SimpleNamespace(reach=Reach.DEBUG_POD, asking=LAYOUT, looking=LAYOUT)
+    way = SimpleNamespace(reach=Reach.DEBUG_POD, asking=LAYOUT, looking=LAYOUT, chosen=Mock())
     host, speaker = Host("masternode1", "10.0.0.1"), QueryHostSelector(board, lambda: None)
     watcher = HostWatcher(host, way, board, speaker, lambda host, access: None, lambda run: "")  # type: ignore[arg-type]
 
@@ -263,3 +265,21 @@ def test_a_debug_pod_that_goes_while_its_host_is_read_is_no_trouble(monkeypatch:
     monkeypatch.setattr(watcher, "_facts", lambda: (_ for _ in ()).throw(Unreachable("It is off.")))
     with pytest.raises(Unreachable, match="It is off"):
         watcher.round()
+
+
+def test_hanging_api_request_is_reported_instead_of_ssh_that_never_worked():
+    both = way(Way(ConnectionRefused("port 22")), Way(Unanswered("exec")))
+    with pytest.raises(Unanswered):
+        both.ping(GIVE_UP)
+    assert both.reach is Reach.API
+
+
+def test_debug_pod_answers_for_a_host_without_ssh_and_without_etcds_pod():
+    api = Way()
+    api.missing = True
+    both = way(Way(ConnectionRefused("port 22")), api)
+    with pytest.raises(NotFound):
+        both.ping(GIVE_UP)
+    both.open()
+    both.ping(GIVE_UP)
+    assert (both.reach, both.asking) == (Reach.DEBUG_POD, LAYOUT)

@@ -779,3 +779,26 @@ def test_the_causes_that_are_repaired_here_have_a_repair() -> None:
 def test_a_likely_cause_is_called_likely() -> None:
     seen = Examination("m3", (), Cause.NODE_DOWN, Sure.LIKELY, "m3 is down", Advice.LEAVE)
     assert "  likely" in repr(verdict(seen, False, True)[-1])
+
+
+@pytest.mark.parametrize("port", [SILENT, REFUSED], ids=["silent", "refused"])
+@pytest.mark.parametrize("fault", [Fault.SILENT, Fault.REFUSED, Fault.UNREACHABLE, Fault.DROPPED])
+def test_error_of_the_api_is_shown_and_is_no_evidence_about_host_or_network(fault, port):
+    error = Problem(fault, "The API failed")
+    third = host(3, reach=Reach.API, link=Reading().failed(error, NOW))
+    view = view_of(gone(3, port.fault), hosts=(host(1), host(2), third))
+    seen = look(view, probe(tries(port, NAMES[:2], connected=port is SILENT), own_problem=error))
+    assert (seen.cause, seen.because[0]) == (Cause.UNKNOWN, error.message)
+
+
+@pytest.mark.parametrize(("ready", "cause"), [(True, Cause.MANIFEST_AWAY), (False, Cause.UNKNOWN)])
+def test_missing_pod_points_to_the_manifest_only_on_a_ready_node(ready, cause):
+    error = Problem(Fault.NO_POD, "No pod.")
+    hosts = (host(1), host(2), host(3, reach=Reach.API, link=Reading().failed(error, NOW)))
+    view = view_of(gone(3), hosts=hosts, api=api(pods=(), nodes=(NodeFacts(M3, "192.168.50.12", ready),)))
+    assert look(view, probe(tries(REFUSED, NAMES[:2]), own_problem=error)).cause is cause
+
+
+def test_disk_is_short_before_the_kubelet_evicts_pods():
+    disk = DiskSpace("/var", 100 * GIB, 16 * GIB)
+    assert look(WELL, probe(tries(), own(RUNNING, disk=disk))).cause is Cause.DISK_FILLS

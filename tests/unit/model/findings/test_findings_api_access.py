@@ -13,7 +13,8 @@ from etcdtui.model.findings.all_rules import find
 from etcdtui.model.findings.finding import Finding
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
-from tests.views import NOW, healthy, host
+from etcdtui.openshift.api_objects import parse_nodes
+from tests.views import NOW, api, healthy, host
 
 LOGIN = Problem(Fault.LOGIN, "The API does not accept these credentials.", "Log in again: oc login.")
 RIGHTS = Problem(Fault.RIGHTS, "alice lacks the right to get pods/exec.", "Ask for it.")
@@ -75,3 +76,12 @@ def test_a_node_whose_kubelet_is_silent_is_named_with_that_reason() -> None:
     view = healthy(hosts=(host(1), host(2), host(3, reach=Reach.API, link=silent)))
     said = "masternode3: not reachable through the API (kubelet not responding)."
     assert told(view)["host-masternode3"].sentence == said
+
+
+def test_node_with_disk_pressure_is_a_finding():
+    node = {
+        "metadata": {"name": "masternode1", "labels": {"node-role.kubernetes.io/master": ""}},
+        "status": {"conditions": [{"type": kind, "status": "True"} for kind in ("Ready", "DiskPressure")]},
+    }
+    view = healthy(api=api(nodes=parse_nodes([node])))
+    assert "pressure-masternode1" in [finding.key for finding in find(view, judge(view))]

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import NotAllowed, Unreachable
+from etcdtui.model.backups.locations import Location, LocationKind, LocationView
 from etcdtui.model.backups.retention import Rule
 from etcdtui.model.cluster.latency import LatencySeries
 from etcdtui.model.cluster.platform import DiskSpace, HostFacts, NodeFacts, OperatorFacts, PodFacts
@@ -511,3 +512,10 @@ def test_what_the_script_says_is_put_into_words(said: str, words: str) -> None:
 
 def test_unknown_words_are_left_to_speak_for_themselves() -> None:
     assert explain("masternode2", FOLDER, "/x")(1, "{something} new\n") == ""
+
+
+def test_store_that_fails_is_named_before_the_backup():
+    failing = Reading().failed(Problem(Fault.ODD, "It is not encrypted."), NOW)
+    seen = healthy(places=(LocationView(Location(LocationKind.STORE, "minio"), failing),))
+    assert backup.find_store_problems(seen, ["minio"]) == ["It is not encrypted."]
+    assert backup.find_store_problems(seen, ["another"]) == []

@@ -10,8 +10,9 @@ import pytest
 
 from etcdtui.errors import NotAllowed, Unreachable
 from etcdtui.model.cluster.platform import Certificate, DiskSpace, TimeSource
+from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView, EndpointView
-from etcdtui.model.diagnosis.causes import REPAIRED_HERE, Cause
+from etcdtui.model.diagnosis.causes import NEED_SSH, REPAIRED_HERE, Cause
 from etcdtui.model.diagnosis.probe import ContainerSeen, HostSeen, Port, Probe, Shown, Try
 from etcdtui.model.problems import Fault
 from etcdtui.model.readings import Reading
@@ -44,6 +45,7 @@ class Ailment:
 
 AILMENTS = {
     Cause.PROCESS_ENDED: Ailment(replace(FINE, containers=(ENDED,), kubelet="inactive"), gone(3)),
+    Cause.KUBELET_STOPPED: Ailment(replace(FINE, kubelet="inactive"), endpoint(3)),
     Cause.FROZEN: Ailment(replace(FINE, containers=(replace(RUNS, process="T"),)), gone(3)),
     Cause.HUNG: Ailment(FINE, gone(3, Fault.SILENT)),
     Cause.MANIFEST_AWAY: Ailment(replace(FINE, manifest=False, containers=(ENDED,)), gone(3)),
@@ -136,6 +138,34 @@ def test_only_what_could_cost_the_quorum_waits_for_another_member(cause: Cause) 
         assert "masternode2 is down" in str(told.value) and "epair that first" in str(told.value)
     else:
         assert planned(world).steps
+
+
+@pytest.mark.parametrize("cause", sorted(NEED_SSH))
+def test_repair_that_needs_ssh_is_refused_through_the_api_before_the_host_is_asked(cause):
+    world = World(AILMENTS[cause])
+    world.shown = replace(world.shown, hosts=tuple(replace(h, reach=Reach.API) for h in world.shown.hosts))
+    with pytest.raises(NotAllowed, match="needs SSH"):
+        planned(world)
+    assert not world.runners["masternode3"].ran
+
+
+@pytest.mark.parametrize(
+    ("on_host", "allowed"),
+    [
+        (AILMENTS[Cause.FROZEN].own, True),
+        (FINE, True),
+        (replace(FINE, load=9.0), False),
+        (replace(FINE, containers=(replace(RUNS, process="D"),)), False),
+        (replace(FINE, whole=False), False),
+    ],
+    ids=["suspended", "hangs", "overloaded", "disk hangs", "host not read"],
+)
+def test_container_that_is_silent_to_the_api_is_stopped_only_if_its_host_confirms(on_host, allowed):
+    silent = gone(3, Fault.SILENT)
+    world = World(Ailment(replace(FINE, whole=False, load=9.0), silent))
+    step = planned(world).step("end")
+    world.ailment = Ailment(on_host, silent)
+    assert all(check(world).allowed for check in step.prechecks) is allowed
 
 
 def test_read_only_refuses_them_all() -> None:
