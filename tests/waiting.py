@@ -14,12 +14,18 @@ HANGS = 600  # duration in seconds of something that must not be waited for
 SOON = 60.0  # seconds after which code that does not wait must have ended even on the slowest machine
 
 
-def until(true: Callable[[], T], told: Callable[[], object] | str = "it did not come true") -> T:
+def until(
+    true: Callable[[], T],
+    told: Callable[[], object] | str = "it did not come true",
+    *,
+    seconds: float = GIVE_UP,
+    pause: float = 0.02,
+) -> T:
     """Wait for the first true result of ``true``. ``told``: message of a failure."""
-    end = time.monotonic() + GIVE_UP
+    end = time.monotonic() + seconds
     while not (found := true()):
         assert time.monotonic() < end, told if isinstance(told, str) else told()
-        time.sleep(0.02)
+        time.sleep(pause)
     return found
 
 

@@ -41,7 +41,7 @@ KINDS = ("peer", "serving", "serving-metrics")  # kinds of etcd's certificates
 
 @dataclass(frozen=True, slots=True)
 class Node:
-    """A control plane host: its name, the local folder of its ``/``, and its ports on the loopback.
+    """A control plane host: its name, the local folder of its ``/``, and its ports at ``address``.
 
     ``split``: its certificates are in one folder for each kind, as in 4.5.
     """
@@ -53,6 +53,7 @@ class Node:
     metrics: int
     ssh: int
     split: bool = False
+    address: str = LOOPBACK
 
     def at(self, path: str) -> Path:
         """Local path of a path on this host."""
@@ -69,15 +70,15 @@ class Node:
 
     @property
     def client_url(self) -> str:
-        return f"https://{LOOPBACK}:{self.client}"
+        return f"https://{self.address}:{self.client}"
 
     @property
     def peer_url(self) -> str:
-        return f"https://{LOOPBACK}:{self.peer}"
+        return f"https://{self.address}:{self.peer}"
 
     @property
     def metrics_url(self) -> str:
-        return f"https://{LOOPBACK}:{self.metrics}"
+        return f"https://{self.address}:{self.metrics}"
 
     @property
     def http(self) -> int:

@@ -128,7 +128,7 @@ def issue(node: Node, authority: Authority, kind: str, days: float = 1095) -> Pa
     """Issue a new certificate of one kind for the node."""
     return authority.issue(
         f"system:etcd-{kind}:{node.name}",
-        ("localhost", places.LOOPBACK, node.name),
+        ("localhost", node.address, node.name),
         days=days,
         organization=f"system:etcd-{kind}s",
     )

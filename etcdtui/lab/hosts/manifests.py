@@ -144,8 +144,8 @@ def shared_variables(plan: Plan, node: Node, prefix: str = "") -> dict[str, str]
     }
     for other in plan.nodes:
         variables[f"NODE_{other.shell_name}_ETCD_NAME"] = other.name
-        variables[f"NODE_{other.shell_name}_ETCD_URL_HOST"] = places.LOOPBACK
-        variables[f"NODE_{other.shell_name}_IP"] = places.LOOPBACK
+        variables[f"NODE_{other.shell_name}_ETCD_URL_HOST"] = other.address
+        variables[f"NODE_{other.shell_name}_IP"] = other.address
     return variables
 
 
@@ -220,7 +220,7 @@ def _script(node: Node, beginning: str, *, bump: int = 0, arguments: str = "") -
         beginning = _HTTP + beginning
         arguments += " $http"
     return (beginning + _ETCD).format(
-        host=places.LOOPBACK,
+        host=node.address,
         port=node.http,
         named=_named_port(node),
         shell=node.shell_name,

@@ -1,0 +1,74 @@
+"""Starts the nodes, then runs the tests or stays up. `tests/rig/run` calls it in the rig's namespaces."""
+
+import os
+import subprocess
+import sys
+import threading
+import time
+
+from etcdtui.lab.hosts.certificates import Authority, ssh_key, write_private
+from tests.rig import nodes, openshift
+from tests.rig.control_plane import Kubectl, write_kubeconfig, write_pki
+from tests.rig.layout import API, BALANCER, FILES, NODES, PLAN, UP
+from tests.waiting import until
+
+START = 600  # seconds for each stage
+
+
+def write_logins(key, host_key):
+    """What a user of the rig holds: an SSH key, and a cluster for each way to the hosts."""
+    write_private(PLAN.operator_key, key)
+    PLAN.known_hosts.write_text("".join(f"{node.name},{node.address} {host_key}\n" for node in NODES))
+    lines = ["User core", f"IdentityFile {PLAN.operator_key}", f"UserKnownHostsFile {PLAN.known_hosts}"]
+    lines += [f"Host {node.name}\nHostName {node.address}" for node in NODES]
+    (UP / "ssh_config").write_text("\n".join(lines) + "\n")
+    write_private(UP / "bin/rig-ssh", f'#!/bin/sh\nexec ssh -F "{UP}/ssh_config" "$@"\n'.encode(), 0o755)
+    clusters = (
+        f'[clusters.{name}]\nkubeconfig = "{PLAN.kubeconfig}"\nreach = "{reach}"\n'
+        f'ssh = {{config = "{UP}/ssh_config", user = "{user}"}}\n'
+        for name, reach, user in (("ssh", "ssh", "core"), ("api", "api", "core"), ("second", "ssh", "second"))
+    )
+    write_private(UP / "config/etcdtui/clusters.toml", "\n".join(clusters).encode())
+
+
+def start_rig():
+    os.umask(0o022)
+    authority, (key, authorized), (host_key, known) = Authority("rig"), ssh_key("user"), ssh_key("node")
+    write_logins(key, known)
+    write_kubeconfig(PLAN.kubeconfig, API, authority, "system:admin", "system:masters")
+    write_pki(UP / "pki", authority, ("localhost", BALANCER, *(node.address for node in NODES)))
+    nodes.make_network()
+    nodes.make_image()
+    for node in NODES:
+        nodes.mount_root(node)
+        nodes.install_system(node, host_key, authorized)
+        nodes.install_etcd(node, authority)
+        nodes.install_kubernetes(node, authority)
+        nodes.start(node.name, FILES / "boot.sh", node.name, node.root)
+    wait_for("the nodes", lambda: len(openshift.ask(f"{API}/api/v1/nodes").get("items", ())) == len(NODES))
+    kubectl = Kubectl(PLAN.kubeconfig)
+    kubectl("label", "nodes", "--all", "node-role.kubernetes.io/master=")
+    openshift.install(kubectl)
+    threading.Thread(target=openshift.operate, daemon=True).start()
+    wait_for("etcd's pods", openshift.are_pods_ready)
+
+
+def wait_for(what, is_there):
+    def read_logs():
+        return f"No sign of {what}. " + "".join(log.read_text() for log in UP.glob("*.log"))
+
+    print(f"Waiting for {what}.", flush=True)
+    until(is_there, read_logs, seconds=START, pause=1)
+
+
+if os.getppid() != 1 or "ETCDTUI_RIG_GROUP" not in os.environ:
+    sys.exit("The rig needs namespaces of its own. Run: tests/rig/run")
+began = time.monotonic()
+start_rig()
+print(f"The rig is up after {time.monotonic() - began:.0f} s.", flush=True)
+if sys.argv[1:] == ["up"]:
+    print("Ctrl-C ends it. In another terminal: tests/rig/run enter", flush=True)
+    threading.Event().wait()
+sys.exit(
+    subprocess.call(["pytest", "-x", "-m", "rig and not drill", "-o", "testpaths=tests/rig", *sys.argv[1:]])
+)

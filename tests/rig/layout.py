@@ -1,0 +1,23 @@
+"""Folders, names and addresses of the rig."""
+
+from pathlib import Path
+
+from etcdtui.lab.paths import Node, Plan
+from etcdtui.lab.releases import ERAS
+
+FILES = Path(__file__).parent / "files"
+BUILD = Path(__file__).parents[2] / "build"
+ETCD = BUILD / "etcd"
+KUBERNETES = BUILD / "rig/kubernetes"
+DEBIAN = BUILD / "rig/node"
+UP = BUILD / "rig/up"  # all that a running rig writes
+
+BALANCER = "192.0.2.1"
+API = f"https://{BALANCER}:6443"
+NODES = tuple(
+    Node(f"master-{n}", UP / f"master-{n}/root", 2379, 2380, 9978, 22, address=f"192.0.2.1{n}")
+    for n in range(3)
+)
+PLAN = Plan(UP, "rig", NODES, 6443, "core", "3.5", ERAS["newest"])
+IMAGE = f"localhost/etcd:v{PLAN.version}"
+QUOTA = 128 * 2**20

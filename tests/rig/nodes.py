@@ -1,0 +1,195 @@
+"""Makes the nodes: their network, their image, and their files, with the lab's scripts and etcd pod."""
+
+import hashlib
+import json
+import shutil
+import subprocess
+import tarfile
+from pathlib import Path
+
+import yaml
+
+from etcdtui.lab import paths, tree
+from etcdtui.lab.hosts import manifests
+from etcdtui.lab.hosts.certificates import write_private
+from tests.rig.control_plane import list_api_options, run, write_kubeconfig
+from tests.rig.layout import (
+    API,
+    BALANCER,
+    BUILD,
+    DEBIAN,
+    ETCD,
+    FILES,
+    IMAGE,
+    KUBERNETES,
+    NODES,
+    PLAN,
+    QUOTA,
+    UP,
+)
+
+PKI = "/etc/kubernetes/pki"
+REVISION = manifests.REVISIONS["etcd-pod"]
+# These would change the machine, or wait for its hardware.
+MASKED = "sysctl", "binfmt", "modules-load", "random-seed", "remount-fs", "pstore", "firstboot", "repart"
+# As OpenShift sets them for slow platforms.
+TIMING = {"ETCD_HEARTBEAT_INTERVAL": "500", "ETCD_ELECTION_TIMEOUT": "2500"}
+# The lab's kubelet tells the pod's script whether it ran before.
+RESTARTS = "[ ! -e /var/log/etcd/started ] || LAB_RESTARTS=1\ntouch /var/log/etcd/started\n"
+IDLE = ["/bin/sh", "-c", "trap exit TERM; sleep infinity & wait"]
+
+
+def make_network():
+    """A bridge without a route to anywhere else, and a load balancer before the API servers."""
+    run("mount", "-t", "tmpfs", "run", "/run")
+    lines = ["link set lo up", "link add rig up type bridge", f"address add {BALANCER}/24 dev rig"]
+    run("ip", "-batch", "-", stdin="\n".join(lines))
+    for node in NODES:
+        run("ip", "netns", "add", node.name)
+        run(*f"ip link add {node.name} up master rig type veth peer name eth0 netns {node.name}".split())
+        lines = ["link set lo up", "link set eth0 up", f"address add {node.address}/24 dev eth0"]
+        run("ip", "-n", node.name, "-batch", "-", stdin="\n".join(lines))
+    lines = ["global", "maxconn 500", "listen api", f"bind {BALANCER}:6443", "option httpchk GET /readyz"]
+    lines += ["timeout connect 10s", "timeout client 60s", "timeout server 60s"]
+    lines += [
+        f"server {node.name} {node.address}:6443 check check-ssl verify none inter 5s" for node in NODES
+    ]
+    (DEBIAN / "etc/haproxy/haproxy.cfg").write_text("\n".join(lines) + "\n")
+    start("haproxy", "chroot", DEBIAN, "/usr/sbin/haproxy", "-f", "/etc/haproxy/haproxy.cfg")
+
+
+def start(name, *words):
+    with (UP / f"{name}.log").open("w") as log:
+        subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+
+
+def make_image():
+    """The one image of all pods: a small Debian with etcd."""
+    folder = UP / "image"
+    folder.mkdir()
+    shutil.copy(BUILD / "rig/image.tar", folder / "debian")
+    with tarfile.open(folder / "etcd", "w") as layer:
+        layer.add(ETCD, "usr/bin")
+        shell = tarfile.TarInfo("usr/bin/sh")
+        shell.type, shell.linkname = tarfile.SYMTYPE, "bash"
+        layer.addfile(shell)
+    layers = ["debian", "etcd"]
+    digests = [f"sha256:{hashlib.sha256((folder / name).read_bytes()).hexdigest()}" for name in layers]
+    config = {
+        "os": "linux",
+        "architecture": run("dpkg", "--print-architecture").strip(),
+        "config": {"Cmd": IDLE, "Env": ["PATH=/usr/local/bin:/usr/sbin:/usr/bin"]},
+        "rootfs": {"type": "layers", "diff_ids": digests},
+    }
+    (folder / "config").write_text(json.dumps(config))
+    (folder / "manifest.json").write_text(
+        json.dumps([{"Config": "config", "RepoTags": [IMAGE], "Layers": layers}])
+    )
+    run("tar", "-C", folder, "-cf", folder / "image.tar", "manifest.json", "config", *layers)
+
+
+def mount_root(node):
+    upper, work, var = (node.root.parent / name for name in ("upper", "work", "var"))
+    for folder in (node.root, upper, work):
+        folder.mkdir(parents=True)
+    run("mount", "-t", "overlay", "root", f"-olowerdir={DEBIAN},upperdir={upper},workdir={work}", node.root)
+    # The overlays of containers cannot lie on another one.
+    run("cp", "-a", DEBIAN / "var", var)
+    run("mount", "--bind", var, node.at("/var"))
+    for folder in (KUBERNETES, ETCD, UP / "image"):
+        run("mount", "--bind", "--mkdir", "-o", "ro", folder, node.at(f"/opt/{folder.name}"))
+
+
+def write(node, path, text):
+    values = {"ROOT": "", "IMAGE": "/opt/etcd", "ETCD_IMAGE": IMAGE, "CLIENT_PORT": str(node.client)}
+    values |= {"NODE": node.name, "SHELL_NAME": node.shell_name, "ADDRESS": node.address}
+    for key, value in values.items():
+        text = text.replace(f"@{key}@", value)
+    # Made elsewhere: the kubelet would run a second file among its manifests.
+    part = node.at("/etc/part")
+    write_private(part, text.encode(), 0o755 if text.startswith("#!") else 0o644)
+    node.at(path).parent.mkdir(parents=True, exist_ok=True)
+    part.replace(node.at(path))
+
+
+def install_system(node, host_key, authorized):
+    for path, text in yaml.safe_load((FILES / "node.yaml").read_text()).items():
+        write(node, path, text)
+    for unit in (*(f"systemd-{name}.service" for name in MASKED), "timers.target"):
+        node.at(f"/etc/systemd/system/{unit}").symlink_to("/dev/null")
+    run("ln", "-sf", "bash", node.at("/usr/bin/sh"))
+    node.at("/home").rmdir()
+    node.at("/var/home").mkdir()
+    node.at("/home").symlink_to("var/home")
+    for user in ("core", "second", "unprivileged"):
+        run("chroot", node.root, "/usr/sbin/useradd", "-m", "-K", "HOME_MODE=0700", "-s", "/bin/bash", user)
+    write_private(node.at("/etc/ssh/host_key"), host_key)
+    write(node, "/etc/ssh/authorized_keys", authorized)
+    write(node, "/opt/crictl/__main__.py", (FILES / "containerd_crictl.py").read_text())
+    write(node, "/opt/crictl/crictl.py", (Path(tree.__file__).parent / "files/crictl.py").read_text())
+
+
+def install_etcd(node, authority):
+    write(node, paths.QUOTA, str(QUOTA))
+    write_private(node.ca, authority.pem, 0o644)
+    for kind in paths.KINDS:
+        tree.issue(node, authority, kind).write(*node.certificate(kind))
+    write(node, f"{paths.SCRIPTS}/etcd.env", manifests.etcd_env(PLAN, node).replace(str(node.root), ""))
+    write(node, f"{paths.SCRIPTS}/etcd-common-tools", tree.script(PLAN.era, "etcd-common-tools"))
+    for name, source in PLAN.era.scripts.items():
+        script = tree.script(PLAN.era, source).replace('"${LAB_SUDO-}" != "yes"', '"${EUID}" != 0')
+        write(node, f"{paths.BIN}/{name}", script)
+    for name, pod in manifests.restore_pods(PLAN, node, REVISION).items():
+        for folder in (f"{paths.RESOURCES}/etcd-pod-{REVISION}", paths.HOST_CERTIFICATES):
+            write(node, f"{folder}/configmaps/restore-etcd-pod/{name}.yaml", yaml.safe_dump(adapt_pod(pod)))
+    write_etcd_pod(node, founding=True)
+
+
+def adapt_pod(pod):
+    """One of the lab's etcd pods, for a genuine kubelet."""
+    for container in pod["spec"]["containers"]:
+        container["securityContext"] = {"privileged": True}
+        container["volumeMounts"] = [m for m in container["volumeMounts"] if m["mountPath"] != paths.BIN]
+        for variable in container["env"]:
+            variable["value"] = TIMING.get(variable["name"], variable["value"])
+        if container["name"] != "etcd":
+            container["command"] = list(IDLE)
+    return pod
+
+
+def write_etcd_pod(node, *, founding):
+    pod = adapt_pod(manifests.etcd_pod(PLAN, node, REVISION, founding=founding))
+    command = next(c["command"] for c in pod["spec"]["containers"] if c["name"] == "etcd")
+    command[-1] = RESTARTS + command[-1]
+    write_pod(node, "etcd-pod", pod)
+
+
+def write_pod(node, name, pod):
+    for folder in (f"{paths.RESOURCES}/{name}-{manifests.REVISIONS[name]}", paths.MANIFESTS):
+        write(node, f"{folder}/{name}.yaml", yaml.safe_dump(pod))
+
+
+def install_kubernetes(node, authority):
+    shutil.copytree(UP / "pki", node.at(PKI))
+    local = f"{paths.RESOURCES}/kube-apiserver-certs/secrets/node-kubeconfigs/localhost.kubeconfig"
+    write_kubeconfig(node.at(local), "https://localhost:6443", authority, "system:admin", "system:masters")
+    write_kubeconfig(
+        node.at(f"{PKI}/kubelet.kubeconfig"), API, authority, f"system:node:{node.name}", "system:nodes"
+    )
+    options = {
+        "kube-apiserver": [*list_api_options(PKI, PLAN.client_urls), f"--advertise-address={node.address}"]
+    }
+    if node == NODES[0]:  # on the others they would only stand by
+        alone = [f"--kubeconfig={local}", "--leader-elect=false", "--secure-port=0"]
+        options |= {"kube-controller-manager": alone, "kube-scheduler": alone}
+    shared = {"programs": "/opt/kubernetes", "configuration": "/etc/kubernetes"}
+    for name in manifests.COMPANIONS:
+        pod = manifests.companion_pod(name, manifests.REVISIONS[name])
+        program = pod["metadata"]["name"]
+        command = [f"/opt/kubernetes/bin/{program}", *options[program]] if program in options else IDLE
+        mounts = [{"name": key, "mountPath": path} for key, path in shared.items()]
+        pod["spec"]["containers"] = [
+            {"name": program, "image": IMAGE, "command": command, "volumeMounts": mounts}
+        ]
+        pod["spec"]["volumes"] += [{"name": key, "hostPath": {"path": path}} for key, path in shared.items()]
+        write_pod(node, name, pod)

@@ -1,0 +1,109 @@
+"""The client against a genuine API server on the loopback. Needs no container and no node."""
+
+import subprocess
+from contextlib import ExitStack
+from types import SimpleNamespace
+
+import pytest
+
+from etcdtui.errors import Conflict, Forbidden, KubeletSilent, PodMissing, Unreachable
+from etcdtui.lab.hosts.certificates import Authority
+from etcdtui.lab.paths import LOOPBACK, free_ports
+from etcdtui.openshift.api_objects import collect
+from etcdtui.remote.kubernetes.api import Api
+from etcdtui.remote.kubernetes.debug_pod import DebugPod
+from etcdtui.remote.kubernetes.exec import Container
+from etcdtui.remote.kubernetes.pod_runner import PodRunner
+from tests.rig import openshift
+from tests.rig.control_plane import Kubectl, list_api_options, run, write_kubeconfig, write_pki
+from tests.rig.driving import wait
+from tests.rig.layout import ETCD, KUBERNETES, PLAN
+from tests.rig.openshift import make_object
+from tests.waiting import GIVE_UP
+
+pytestmark = pytest.mark.rig
+
+MAPS = "/api/v1/namespaces/default/configmaps"
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory):
+    """With one node, whose kubelet's port is closed."""
+    folder, authority = tmp_path_factory.mktemp("api"), Authority("api")
+    client, peer, port, kubelet = free_ports(4)
+    etcd = f"http://{LOOPBACK}:{client}"
+    write_pki(folder, authority, (LOOPBACK,))
+    kubectl = Kubectl(folder / "kubeconfig")
+    write_kubeconfig(kubectl.kubeconfig, f"https://{LOOPBACK}:{port}", authority, "admin", "system:masters")
+    urls = (
+        f"--listen-client-urls={etcd}",
+        f"--advertise-client-urls={etcd}",
+        f"--listen-peer-urls=http://{LOOPBACK}:{peer}",
+    )
+    address = (f"--bind-address={LOOPBACK}", f"--advertise-address={LOOPBACK}", f"--secure-port={port}")
+    with ExitStack() as stack:
+        for words in (
+            (ETCD / "etcd", *urls, f"--quota-backend-bytes={16 * 2**20}"),
+            (KUBERNETES / "bin/kube-apiserver", *list_api_options(folder, etcd), *address),
+        ):
+            stack.callback(stack.enter_context(subprocess.Popen(words, cwd=folder)).kill)
+        wait(lambda: kubectl("get", "--raw=/readyz", check=False))
+        openshift.install(kubectl)
+        for namespace in ("default", "openshift-etcd"):
+            kubectl("create", "serviceaccount", "-n", namespace, "default")
+        api = Api(str(kubectl.kubeconfig))
+        api.load()
+        stack.callback(api.close)
+        status = {
+            "addresses": [{"type": "InternalIP", "address": LOOPBACK}],
+            "daemonEndpoints": {"kubeletEndpoint": {"Port": kubelet}},
+        }
+        api.create("/api/v1/nodes", make_object("v1", "Node", "m0", status=status))
+        spec = {"nodeName": "m0", "containers": [{"name": "etcdctl", "image": "etcd"}]}
+        kubectl.apply(make_object("v1", "Pod", "etcd-m0", {"namespace": "openshift-etcd"}, spec=spec))
+        yield SimpleNamespace(api=api, kubectl=kubectl, etcd=etcd)
+
+
+def test_first_reading_of_the_platform_misses_nothing(server):
+    facts = collect(server.api.get_list, server.api.get)
+    assert (facts.version, facts.missing) == (PLAN.era.openshift, ())
+
+
+def test_list_of_several_pages_is_complete(server, monkeypatch):
+    monkeypatch.setattr("etcdtui.remote.kubernetes.api.PAGE", 2)
+    names = [item["metadata"]["name"] for item in server.api.get_list("/api/v1/namespaces")]
+    assert names == [item["metadata"]["name"] for item in server.kubectl.get("namespaces")["items"]]
+
+
+def test_write_of_an_outdated_object_is_a_conflict(server):
+    old = server.api.create(MAPS, make_object("v1", "ConfigMap", "one"))
+    server.api.patch(f"{MAPS}/one", {"data": {"key": "value"}})
+    with pytest.raises(Conflict):
+        server.api.put(f"{MAPS}/one", old)
+    with pytest.raises(Conflict):
+        server.api.delete(f"{MAPS}/one", {"preconditions": {"uid": "another"}})
+
+
+def test_forbidden_read_names_the_right(server, tmp_path):
+    api = Api(str(server.kubectl.log_in("default", "default", tmp_path / "kubeconfig")))
+    api.load()
+    with pytest.raises(Forbidden) as refusal:
+        api.get_list(MAPS)
+    api.close()
+    assert refusal.value.right == "list configmaps -n default"
+
+
+@pytest.mark.parametrize("method", ["run", "stream"])
+@pytest.mark.parametrize(("pod", "error"), [("etcd-m0", KubeletSilent), ("etcd-m1", PodMissing)])
+def test_command_that_cannot_start_raises_its_cause(server, method, pod, error):
+    runner = PodRunner(Container("m0", "openshift-etcd", pod, "etcdctl"), lambda: server.api)
+    with pytest.raises(error):
+        getattr(runner, method)(("true",), timeout=GIVE_UP)
+
+
+def test_debug_pod_under_nospace_fails_with_the_reason_of_etcd(server):
+    """Last: the database stays full."""
+    put = (ETCD / "etcdctl", f"--endpoints={server.etcd}", "put", "/filler")
+    assert not all(run(*put, stdin="x" * 2**20, check=False) for _ in range(100))
+    with pytest.raises(Unreachable, match="database space exceeded"):
+        DebugPod("m0", "m0", "/jobs", lambda: server.api).runner()

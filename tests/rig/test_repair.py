@@ -1,0 +1,110 @@
+"""Real faults on one node, repaired through the API and over SSH in turn."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from etcdtui.lab.paths import MANIFESTS
+from tests.rig import openshift
+from tests.rig.driving import (
+    FIND_ETCD,
+    WAYS,
+    etcdctl,
+    etcdtui,
+    kubectl,
+    list_debug_pods,
+    read_statuses,
+    sudo,
+    wait,
+)
+from tests.rig.layout import NODES, PLAN, QUOTA
+
+pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
+by_either_way = pytest.mark.parametrize("way", WAYS)
+
+NODE = NODES[1]
+FIX = ("fix", NODE.name, "--yes")
+MIB = 2**20
+
+
+def write_history(mebibytes):
+    """Until that much is written, or etcd refuses."""
+    all(etcdctl("put", "/filler", stdin="x" * MIB, check=False) for _ in range(mebibytes))
+
+
+def read_sizes():
+    return [status["dbSize"] for status in read_statuses()]
+
+
+def is_api_steady():
+    paths = ("nodes/master-0", "namespaces/openshift-etcd/pods/etcd-master-0")
+    urls = [f"https://{node.address}:6443/api/v1/{path}" for node in NODES for path in paths]
+    with ThreadPoolExecutor(3 * len(urls)) as pool:
+        return all(list(pool.map(openshift.ask, 3 * urls)))
+
+
+def assert_repaired():
+    assert openshift.is_serving(NODE)
+    assert list_debug_pods() == []
+
+
+@by_either_way
+def test_defrag_shrinks_every_database(way):
+    write_history(40)
+    etcdctl("compact", "--physical", str(read_statuses()[0]["header"]["revision"]))
+    wait(lambda: all(status["dbSizeInUse"] < 20 * MIB for status in read_statuses()))
+    assert min(read_sizes()) > 40 * MIB
+    etcdtui(way, "defrag", "--yes")
+    assert max(read_sizes()) < 20 * MIB
+
+
+@by_either_way
+def test_fix_under_nospace_makes_the_api_writable(way):
+    write_history(2 * QUOTA // MIB)
+    write = ("create", "configmap", f"after-nospace-{way}")
+    assert kubectl(*write, check=False) is None
+    assert "database space exceeded" in etcdtui("api", "backup", code=2)
+    etcdtui(way, *FIX)
+    assert max(read_sizes()) < QUOTA / 4
+    assert etcdctl("alarm", "list") == ""
+    kubectl(*write)
+    kubectl("delete", *write[1:])
+
+
+@by_either_way
+def test_fix_restarts_a_frozen_etcd(way):
+    frozen = sudo(NODE, FIND_ETCD)
+    sudo(NODE, f"kill -STOP {frozen}")
+    if way == "api":  # until the API servers give up that member, a repair may have to be begun twice
+        wait(is_api_steady)
+    etcdtui(way, *FIX)
+    assert sudo(NODE, FIND_ETCD) != frozen
+    assert_repaired()
+
+
+@pytest.mark.parametrize("way", [*WAYS, None], ids=[*WAYS, "kubeconfig alone"])
+def test_fix_puts_back_a_moved_manifest(way):
+    sudo(NODE, f"mv {MANIFESTS}/etcd-pod.yaml /root")
+    wait(
+        lambda: (
+            kubectl(
+                "get", "pod", "-n", "openshift-etcd", f"etcd-{NODE.name}", "--ignore-not-found", check=False
+            )
+            == ""
+        )
+    )
+    etcdtui(way, *FIX, *(() if way else ("--kubeconfig", PLAN.kubeconfig)))
+    assert_repaired()
+
+
+@pytest.mark.parametrize("etcd", ["running", "ended"])
+def test_stopped_kubelet_is_named_by_the_api_and_started_over_ssh(etcd):
+    sudo(NODE, "systemctl stop kubelet")
+    if etcd == "ended":
+        sudo(NODE, f"kill $({FIND_ETCD})")
+        wait(lambda: sudo(NODE, FIND_ETCD, check=False) is None)
+    assert "10250" in etcdtui("api", "status", "--json", code=None)
+    assert "sudo systemctl start kubelet" in etcdtui("api", *FIX, code=2)
+    etcdtui("ssh", *FIX)
+    sudo(NODE, "systemctl is-active kubelet")
+    assert_repaired()

@@ -1,0 +1,54 @@
+"""The verdict on genuine nodes, by each way and with few rights."""
+
+import json
+import os
+import subprocess
+import sys
+
+import pytest
+
+from tests.rig.driving import WAYS, etcdtui, kubectl
+from tests.rig.layout import PLAN
+
+pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
+
+
+def assert_healthy(output, way):
+    status = json.loads(output)
+    assert (status["source"], len(status["members"])) == ("etcd", 3)
+    assert {host["reach"] for host in status["hosts"]} - {None} == {way}
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_status_of_healthy_nodes_comes_from_etcd(way):
+    assert_healthy(etcdtui(way, "status", "--json"), way)
+
+
+@pytest.fixture
+def busy_cores():
+    loops = [subprocess.Popen([sys.executable, "-c", "while True: pass"]) for _ in range(os.cpu_count())]
+    yield
+    for loop in loops:
+        loop.kill()
+        loop.wait()
+
+
+@pytest.mark.parametrize("runs", [3, pytest.param(20, marks=pytest.mark.drill)])
+def test_first_status_without_ssh_is_healthy_under_load(runs, busy_cores, tmp_path, monkeypatch):
+    for number in range(runs):
+        monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / str(number)))
+        assert_healthy(etcdtui(None, "status", "--json", "--kubeconfig", PLAN.kubeconfig), "api")
+
+
+@pytest.mark.parametrize(
+    ("resources", "named"),
+    [("pods", "cluster-reader"), ("pods,nodes,etcds,clusteroperators,clusterversions", "pods/exec")],
+)
+def test_commands_without_a_right_name_it(resources, named, tmp_path):
+    name = f"reader-{os.urandom(3).hex()}"
+    kubectl("create", "serviceaccount", name)
+    kubectl("create", "clusterrole", name, "--verb=get,list", f"--resource={resources}")
+    kubectl("create", "clusterrolebinding", name, f"--clusterrole={name}", f"--serviceaccount=default:{name}")
+    login = kubectl.log_in("default", name, tmp_path / "kubeconfig")
+    for command in ("status", "backup", "defrag"):
+        assert named in etcdtui(None, command, "--kubeconfig", login, code=None)
