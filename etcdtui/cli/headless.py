@@ -189,6 +189,8 @@ class Console:
                     facts["asked"] = "; ".join(f"{label}: {words}" for label, words in event.gate.facts)
             case Finished():
                 facts = {"ending": event.ending.value, "sentence": event.sentence}
+                if event.left:
+                    facts["left"] = event.left
                 if event.next_steps:
                     facts["next"] = " ".join(event.next_steps)
             case _:

@@ -215,6 +215,9 @@ class HostWay:
         down = isinstance(api, ConnectionRefused | NameUnknown | TimedOut) and not isinstance(api, Unanswered)
         by_ssh = self._worked or down or not (ssh or api)
         self._in_use = Reach.SSH if by_ssh else Reach.API
+        if not by_ssh and ssh is not None and (api is None or isinstance(api, Unanswered)):
+            # Without a quorum the API hangs for good, and SSH is what has to be repaired.
+            return Unanswered(f"The API starts no command on {self.host} in time. {ssh.message}", ssh.hint)
         silence = TimedOut(f"{self.host} answers neither over SSH nor through the API.")
         return (ssh if by_ssh else api) or silence
 

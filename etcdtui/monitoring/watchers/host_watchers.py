@@ -79,8 +79,8 @@ class LinkWatcher(Watcher):
     def failed(self, error: EtcdTuiError) -> None:
         self._well, self._patience = False, CONNECT
         self._selector.unable(self._host.name)
-        if isinstance(error, HostKeyUnknown):
-            self._on_key(self._host.name, error)
+        if key := error if isinstance(error, HostKeyUnknown) else self._way.unknown_key:
+            self._on_key(self._host.name, key)
         self._show(self._way.reach, awaits_ssh=False)
         self.state.host_silent(self._host.name, problem_of(error))
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from etcdtui.errors import EtcdTuiError, Unreachable
+from etcdtui.errors import EtcdTuiError, KubeletSilent, PodMissing, Unreachable
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.checks import RunContext
 from etcdtui.procedures.engine.history import StepHistory
@@ -36,6 +36,8 @@ class Executor:
                 f"Waiting for the command on {step.host}",
                 cut=False,
             )
+        except (KubeletSilent, PodMissing) as exc:  # it did not start
+            stuck(session, step, str(exc))
         except Unreachable as exc:
             unsure(session, step, f"{exc} Whether the command ran there is unknown.")
         except EtcdTuiError as exc:

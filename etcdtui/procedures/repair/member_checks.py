@@ -26,13 +26,20 @@ def still(decided: RepairDecision) -> Check:
     def check(world: StepContext) -> CheckResult:
         probe = world.examine(decided.member, lambda seen: None)
         found = examine(world.view(), decided.member, probe)
-        if probe.own is not None and not probe.own.whole and decided.argv:
-            return CheckResult(False, unknown(decided.host))
+        if decided.argv and (probe.own is None or not probe.own.whole):
+            why = probe.own_problem or "Only etcd's pod was read."
+            return CheckResult(False, f"The cause is not confirmed on {decided.host}. {why} Try again.")
         # Only the host tells these two apart, and their repair is the same.
         if found.cause is decided.cause or (decided.cause, found.cause) == (Cause.HUNG, Cause.FROZEN):
             return CheckResult(True, f"{found.trouble}.")
         if found.cause is Cause.NOTHING:
             return CheckResult(False, f"{decided.name} is healthy: no repair is needed.")
+        if (decided.cause, found.cause) == (Cause.MANIFEST_AWAY, Cause.PROCESS_ENDED):
+            return CheckResult(
+                False,
+                f"The manifest is on {decided.host}, but its kubelet runs no etcd. Read why there: "
+                "sudo journalctl -u kubelet",
+            )
         return CheckResult(False, f"The cause is another one by now: {found.sentence}")
 
     return check

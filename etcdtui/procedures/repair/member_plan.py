@@ -127,10 +127,11 @@ def _no_repair(found: Examination, *, quorum: bool) -> NotAllowed:
     if found.cause is Cause.NOTHING:
         return NothingToDo(f"{what}: no repair is needed.")
     step = f"{found.step}: {found.command}" if found.command else f"{found.step}."
+    evidence = f" Seen: {found.because[0].rstrip('.')}." if found.because else ""
     if found.needs_ssh:
-        return NotAllowed(f"{what}. Its repair needs SSH.", step)
-    if found.cause in (Cause.UNKNOWN, Cause.UNASKED) and found.because:
-        return NotAllowed(f"{what}. {found.because[0].rstrip('.')}.", step)
+        return NotAllowed(f"{what}. Its repair needs SSH.{evidence}", step)
+    if found.cause in (Cause.UNKNOWN, Cause.UNASKED) and evidence:
+        return NotAllowed(f"{what}.{evidence}", step)
     if found.advice is Advice.REPLACE:
         how = " Mark it with x, then :replace." if quorum else ""
         return NotAllowed(f"{what}. It cannot be repaired in place.", f"{step}{how}")

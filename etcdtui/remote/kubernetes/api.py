@@ -38,8 +38,8 @@ ANSWER_LIMIT = 64 * 1024 * 1024
 READ, WRITE = (3.0, 10.0), (3.0, 20.0)
 """Seconds to connect, and for the whole response: a write passes webhooks and the quorum."""
 
-BRIEF, BRIEF_TRIES = (3.0, 1.5), 3
-"""The same for the first attempts of a read, and their number."""
+BRIEF, BRIEF_TRIES = 1.5, 3
+"""Least seconds for the response to the first attempts of a read, and their number."""
 
 BUSY_PAUSE = 0.7  # seconds
 
@@ -77,6 +77,7 @@ class Api:
         self._source = ""
         self._read: kube.Stamps = ()
         self._program = LoginProgram()
+        self._usual = 0.0  # seconds that the slower ones of the last reads took
 
     @property
     def server(self) -> str:
@@ -283,10 +284,31 @@ class Api:
         if self._closed:
             raise Unreachable(f"The connection to the API {self.server} was closed.")
         ask = partial(self._ask, method, query=query, media=media)
-        status, body = ask(request) if request.writes else _read(ask, request)
+        status, body = (
+            ask(request) if request.writes or request.timeout != READ else self._persist(ask, request)
+        )
         if not 200 <= status <= 299:
             raise words.refusal(self.server, self._source, request, status, body)
         return body
+
+    def _persist(self, ask: Callable[[Request], tuple[int, bytes]], request: Request) -> tuple[int, bytes]:
+        """Read again where that helps: an API server passes every third request to a frozen member of etcd,
+        where it hangs, and answers the first list of a kind with 429. One that is only slow gets its time."""
+
+        def measure(seconds: float) -> tuple[int, bytes]:
+            began = time.monotonic()
+            answer = ask(replace(request, timeout=(READ[0], seconds)))
+            self._usual = max(time.monotonic() - began, 0.9 * self._usual)
+            return answer
+
+        brief = max(BRIEF, 2 * self._usual)
+        for _ in range(min(BRIEF_TRIES, int(READ[1] / brief))):
+            with contextlib.suppress(Unanswered):
+                status, body = measure(brief)
+                if status != 429:
+                    return status, body
+                time.sleep(BUSY_PAUSE)
+        return measure(READ[1])
 
     def _object(self, request: Request, body: bytes) -> dict[str, Any]:
         try:
@@ -346,18 +368,6 @@ class Api:
         if request.writes:
             return words.unsure(self.server, request, "did not finish its answer")
         return Unanswered(f"The API {self.server} did not finish its answer to {request.path}.")
-
-
-def _read(ask: Callable[[Request], tuple[int, bytes]], request: Request) -> tuple[int, bytes]:
-    """Ask again where that helps: an API server passes every third request to a frozen member of etcd, where
-    it hangs, and answers the first list of a kind with 429. A caller's own timeout means one attempt."""
-    for _ in range(BRIEF_TRIES if request.timeout == READ else 0):
-        with contextlib.suppress(Unanswered):
-            status, body = ask(replace(request, timeout=BRIEF))
-            if status != 429:
-                return status, body
-            time.sleep(BUSY_PAUSE)
-    return ask(request)
 
 
 def _sent(request: Request, send: Callable[[], Any]) -> Any:

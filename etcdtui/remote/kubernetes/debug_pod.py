@@ -34,6 +34,7 @@ START = 60.0  # seconds for the pod to run: its image is already on the node
 PULSE = 60.0  # seconds between two heartbeats
 LOOK = 0.3
 TRIES = 3
+NO_SPACE = "database space exceeded"  # etcd's error, which the API passes on without a code
 
 _LEFT: set[str] = set()
 """Pods of this process that were kept because a job runs in them."""
@@ -170,7 +171,9 @@ class DebugPod:
                 failure = exc
         raise Unreachable(
             f"Cannot make a debug pod on {self._host}: the API {failure.reason}.",
-            "If etcd is at its quota, free space: etcdtui fix NODE. Else try again, or use SSH.",
+            f"Free space in etcd first: etcdtui fix {self._node}"
+            if NO_SPACE in failure.reason
+            else "Try again, or use SSH.",
         ) from failure
 
     def _image(self, api: Api) -> str:

@@ -36,6 +36,7 @@ PIECE = 32 * 1024  # bytes of one message to standard input
 QUIET = 10.0
 # The API server gives no code for these causes, only the text of its own client or of the kubelet.
 _NO_KUBELET = re.compile(r"dialing backend|error sending request")
+_KUBELET_TLS = re.compile(r"\b(tls|x509): ")
 _NO_CONTAINER = re.compile(
     r"container not found|pod does not exist|is not created or running|CONTAINER_EXITED|in a completed pod"
 )
@@ -92,6 +93,11 @@ def _explain_failed_start(container: Container, reason: str) -> Unreachable:
     # The kubelet's URL holds the whole command, and would push the cause out of the message.
     short = re.sub(r'Internal error occurred: |Post "[^"]*": ', "", reason)
     said = clean(short.strip(), 200).rstrip(".") or "no reason given"
+    if _KUBELET_TLS.search(short):
+        return Unreachable(
+            f"TLS between the API and the kubelet of {container.host} fails: {said}.",
+            "Look for pending CSRs of that node: oc get csr",
+        )
     if _NO_KUBELET.search(reason):
         return KubeletSilent(
             f"The API does not reach {container.host}: its kubelet does not answer ({said}).",

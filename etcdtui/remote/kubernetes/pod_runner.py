@@ -27,7 +27,8 @@ _GO = b"echo\n"
 
 SHELLS = 3  # idle shells kept open for reuse
 TRIED = 2.0  # seconds for an idle shell to answer
-BRIEF, BRIEF_TRIES = 1.5, 6  # seconds for each of the first attempts to connect, and their number
+START = 8.0  # most seconds until a command runs, however long it may take: the checks before it age meanwhile
+BRIEF, LAST = 1.5, 3.0  # seconds for each of the first attempts to connect, and at least for the last one
 
 
 class PodRunner:
@@ -121,6 +122,7 @@ class PodRunner:
 
     def _start(self, argv: Sequence[str], deadline: float) -> Exec:
         """Returns once the command runs, so that its start is never taken for its silence."""
+        deadline = min(deadline, time.monotonic() + START)
         words = argv if argv is WORDS else (*_GATED, *argv)
         run = self._connect((*self._head, *words), deadline)
         with self._lock:
@@ -139,9 +141,9 @@ class PodRunner:
 
     def _connect(self, words: Sequence[str], deadline: float) -> Exec:
         """While a member of etcd is frozen, some requests to the API hang and the next one works. One that is
-        given up runs nothing. Half of the time is kept for an API that is only slow."""
+        given up runs nothing. The last attempt is for an API that is only slow."""
         api = self._api()
-        for _ in range(min(BRIEF_TRIES, int((deadline - time.monotonic()) / 2 / BRIEF))):
+        for _ in range(int((deadline - time.monotonic() - LAST) / BRIEF)):
             with suppress(TimedOut):
                 return start(api, self.container, words, time.monotonic() + BRIEF)
         return start(api, self.container, words, deadline)

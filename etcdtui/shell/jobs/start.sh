@@ -19,7 +19,7 @@ if command -v flock >/dev/null 2>&1; then flock 8; fi
 [ -d "$d/$id" ] || for j in "$d"/*; do
   [ -f "$j/argv" ] && [ ! -e "$j/rc" ] && printf '%s\0' "$@" | cmp -s - "$j/argv" || continue
   state
-  if [ "$state" = running ]; then echo "the same command is running as job ${j##*/}" >&2; exit 1; fi
+  if [ "$state" = running ]; then echo "the same command runs as ${j##*/}; wait for its end" >&2; exit 1; fi
 done
 j=$d/$id
 if ! mkdir -m 700 "$j" 2>/dev/null; then

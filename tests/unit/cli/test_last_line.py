@@ -28,4 +28,5 @@ def test_a_run_that_skipped_a_failed_step_ends_by_naming_it(tmp_path: Path) -> N
 
 def test_json_after_a_skipped_step_keeps_its_ending_and_names_the_step(tmp_path: Path) -> None:
     last = json.loads(print_last_line(tmp_path, 1, as_json=True))
+    assert last["left"] == "1 step skipped"
     assert (last["ending"], last["sentence"]) == ("done", "Not done: “Do the long thing”. All vote.")

@@ -267,9 +267,9 @@ def test_a_debug_pod_that_goes_while_its_host_is_read_is_no_trouble(monkeypatch:
         watcher.round()
 
 
-def test_hanging_api_request_is_reported_instead_of_ssh_that_never_worked():
+def test_hanging_api_request_is_reported_beside_ssh_that_never_worked():
     both = way(Way(ConnectionRefused("port 22")), Way(Unanswered("exec")))
-    with pytest.raises(Unanswered):
+    with pytest.raises(Unanswered, match="port 22"):
         both.ping(GIVE_UP)
     assert both.reach is Reach.API
 

@@ -157,8 +157,9 @@ def test_repair_that_needs_ssh_is_refused_through_the_api_before_the_host_is_ask
         (replace(FINE, load=9.0), False),
         (replace(FINE, containers=(replace(RUNS, process="D"),)), False),
         (replace(FINE, whole=False), False),
+        (None, False),
     ],
-    ids=["suspended", "hangs", "overloaded", "disk hangs", "host not read"],
+    ids=["suspended", "hangs", "overloaded", "disk hangs", "pod alone read", "nothing read"],
 )
 def test_container_that_is_silent_to_the_api_is_stopped_only_if_its_host_confirms(on_host, allowed):
     silent = gone(3, Fault.SILENT)

@@ -1,0 +1,74 @@
+"""An API server whose requests hang, are slow, or fail on their way to the kubelet. Time is simulated."""
+
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
+
+from etcdtui.errors import KubeletSilent, PodMissing, Unanswered, Unreachable
+from etcdtui.remote.kubernetes import api, pod_runner
+from etcdtui.remote.kubernetes.exec import Container, Exec
+
+CONTAINER = Container("m0", "openshift-etcd", "etcd-m0", "etcdctl")
+POST = 'error sending request: Post \\"https://192.0.2.10:10250/exec\\": '
+
+
+@pytest.fixture
+def clock(monkeypatch):
+    clock = SimpleNamespace(now=0.0, monotonic=lambda: clock.now)
+    for module in (api, pod_runner):
+        monkeypatch.setattr(module, "time", clock)
+    return clock
+
+
+def make_api(clock, durations):
+    def ask(method, request, query, media):
+        needed = durations.pop(0)
+        clock.now += min(needed, request.timeout[1])
+        if needed > request.timeout[1]:
+            raise Unanswered("No answer.")
+        return 200, b"{}"
+
+    client = api.Api()
+    client._ask = ask
+    return client
+
+
+def test_read_that_hangs_is_repeated_soon(clock):
+    assert make_api(clock, [60, 60, 0]).get("/x") == {}
+    assert clock.now == 2 * api.BRIEF
+
+
+def test_reads_of_a_slow_api_are_repeated_only_at_first(clock):
+    client = make_api(clock, [2] * 20)
+    client.get("/x")
+    clock.now = 0
+    for _ in range(8):
+        client.get("/x")
+    assert clock.now == 8 * 2
+
+
+def test_long_command_is_not_started_long_after_its_checks(clock, monkeypatch):
+    def hang(api, container, words, deadline):
+        clock.now = deadline
+        raise Unanswered("No answer.")
+
+    monkeypatch.setattr(pod_runner, "start", start := Mock(side_effect=hang))
+    with pytest.raises(Unanswered):
+        pod_runner.PodRunner(CONTAINER, Mock()).run(("etcdctl", "defrag"), timeout=1800)
+    assert (clock.now, start.call_count) == (pod_runner.START, 4)
+
+
+@pytest.mark.parametrize(
+    ("before", "cause", "error"),
+    [
+        (POST, "connect: connection refused", KubeletSilent),
+        (POST, "x509: certificate has expired", Unreachable),
+        ("unable to upgrade connection: ", "container not found", PodMissing),
+    ],
+)
+def test_failure_before_the_first_output_keeps_its_cause(before, cause, error):
+    status = f'\x03{{"status": "Failure", "message": "{before}{cause}"}}'.encode()
+    with pytest.raises(Unreachable, match=cause) as failure:
+        Exec(CONTAINER, Mock(last_sent=0, receive=lambda deadline: [status])).await_start(0)
+    assert failure.type is error
