@@ -15,6 +15,7 @@ from pathlib import Path
 import paramiko
 
 from etcdtui.config.clusters import Host, SshOptions
+from etcdtui.lab.hosts.certificates import ssh_key, write_private
 from etcdtui.remote.ssh.config import SshTarget, resolve
 from etcdtui.remote.ssh.runner import Limits, SshRunner
 from tests.waiting import GIVE_UP, until
@@ -32,6 +33,11 @@ def free_port() -> int:
 
 
 def make_key(path: Path, *, kind: str = "ed25519", passphrase: str = "") -> Path:
+    if kind == "ed25519" and not passphrase:  # also where OpenSSH is not installed
+        private, public = ssh_key(path.name)
+        write_private(path, private)
+        Path(f"{path}.pub").write_text(f"{public}\n")
+        return path
     subprocess.run(
         ["ssh-keygen", "-q", "-t", kind, "-N", passphrase, "-C", path.name, "-f", str(path)], check=True
     )
@@ -150,7 +156,8 @@ class ParamikoServer(paramiko.ServerInterface):
 
     def __init__(self, folder: Path) -> None:
         folder.mkdir(parents=True, exist_ok=True)
-        self.host_key = paramiko.PKey.from_path(make_key(folder / "host", kind="ecdsa"))
+        self.host_key = paramiko.ECDSAKey.generate()
+        (folder / "host.pub").write_text(f"{self.host_key.get_name()} {self.host_key.get_base64()}\n")
         self.user_key = make_key(folder / "user")
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.port = self.listener.getsockname()[1]

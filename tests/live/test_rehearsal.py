@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from etcdtui.children import processes
 from etcdtui.children.etcd_binaries import Binaries
 from etcdtui.children.processes import carrying
 from etcdtui.errors import Cancelled, ConfigError
@@ -330,8 +331,11 @@ def until_nothing_is_left(folder: Path) -> None:
 
 def alive(folder: Path) -> list[str]:
     """Processes that have something of that folder in their words."""
-    done = subprocess.run(["ps", "-axww", "-o", "args="], capture_output=True, text=True, check=True)
-    return [line for line in done.stdout.splitlines() if f"--data-dir {folder}" in line]
+    if processes._IN_PROC:  # a bare Debian has no ps
+        lines = [os.fsdecode(words).replace("\0", " ") for _, words in processes._in_proc("cmdline")]
+    else:
+        lines = processes._ps("-axww", "-o", "args=").splitlines()
+    return [line for line in lines if f"--data-dir {folder}" in line]
 
 
 def test_the_command_its_exit_codes_and_metrics(tmp_path: Path) -> None:

@@ -23,6 +23,8 @@ from etcdtui.ui.members.marks import Mark, Marks, foot
 from etcdtui.ui.rendering.styled_text import as_text
 from tests.views import NOW, endpoint, gone, member
 
+pytestmark = pytest.mark.long
+
 THIRD = 0xA3
 SAFE = "Safe to remove masternode3: quorum is kept."
 DAMAGED = Probe(

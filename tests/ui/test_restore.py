@@ -31,6 +31,8 @@ from tests.unit.procedures.restore import test_restore_quorum
 from tests.unit.procedures.restore.test_restore_plan import looked, placed, stamp_of, survivors
 from tests.waiting import soon
 
+pytestmark = pytest.mark.long
+
 SIZES = [(80, 24), (120, 36)]
 
 

@@ -55,6 +55,9 @@ class Now:
     def view(self) -> ClusterView:
         return self.seen
 
+    def wait(self, settled, timeout):
+        return self.seen
+
     def look_at_places(self, timeout: float) -> ClusterView:
         return self.seen
 

@@ -387,7 +387,7 @@ class TestLook:
     def test_only_a_live_job_runs(self, master: Master) -> None:
         jobs = Path(master.layout.at(master.layout.jobs))
         local = LocalRunner("master-1")
-        live = [Job(name, str(jobs), ("sleep", "60")) for name in ("backup-3", "other-1")]
+        live = [Job(name, str(jobs), ("sleep", f"60{name[-1]}")) for name in ("backup-3", "other-1")]
         try:
             for job in live:
                 assert start(local, job, 10) == "started"

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import signal
-import subprocess
 import time
 
 import pytest
 
+from etcdtui.children.processes import wait_gone
 from etcdtui.errors import TimedOut
 from etcdtui.remote.local import LocalRunner
 from etcdtui.remote.local_process import Process
@@ -16,8 +16,7 @@ from tests.waiting import GIVE_UP, until
 
 def lives(pid: str) -> bool:
     """Whether a process is there and no mere zombie."""
-    state = subprocess.run(("ps", "-o", "state=", "-p", pid), capture_output=True, text=True).stdout
-    return state.strip() not in ("", "Z")
+    return not wait_gone([int(pid)], 0)
 
 
 @pytest.fixture

@@ -13,6 +13,7 @@ import threading
 import pytest
 
 from etcdtui.errors import Cancelled, ConfigError, NotAllowed
+from etcdtui.lab.hosts.certificates import ssh_key
 from etcdtui.local_files import BLOCK, Landing, LocalFault, Moved
 from etcdtui.stores.base import Item, upload
 from etcdtui.stores.directory import DirectoryStore
@@ -67,8 +68,9 @@ def test_every_recipient_can_open_it(plain, tmp_path):
 
 def test_an_ssh_key(plain, tmp_path):
     key = tmp_path / "id"
-    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
-    encrypt(plain, tmp_path / "x", recipients_of("nas", [(tmp_path / "id.pub").read_text()]))
+    private, public = ssh_key("me")
+    key.write_bytes(private)
+    encrypt(plain, tmp_path / "x", recipients_of("nas", [f"{public}\n"]))
     assert decrypt(tmp_path / "x", tmp_path / "back", key).sha256 == SUM
 
 
