@@ -68,14 +68,24 @@ _KNOWN = (
         r"found data inconsistency with peers|found hash mismatch|checkInitialHashKV failed|alarm:CORRUPT",
         "its data differs from the other members'",
     ),
+    # Before "damaged": etcd also fails to open a sound database for these reasons.
+    _known("filesystem", 93, r"input/output error|structure needs cleaning", "its disk or file system fails"),
+    _known("memory", 93, r"out of memory|cannot allocate memory", "its host lacks memory"),
+    _known(
+        "wal",
+        90,
+        r"wal(pb)?: .*(crc mismatch|not found|unexpected|corrupt)|state\.commit \d+ is out of range"
+        r"|cannot be repaired|max entry size limit exceeded",
+        "write-ahead log corrupt or incomplete",
+    ),
     _known(
         "damaged",
         90,
-        r"crc mismatch|cannot be repaired|invalid database|file size too small|page \d+ already freed"
-        r"|freepages:|panic: (assertion failed|page |freelist|runtime error|.*bbolt|.*bucket|.*unreachable)"
+        r"crc mismatch|invalid database|file size too small|page \d+ already freed"
+        r"|freepages:|panic: (assertion failed|page |freelist|.*bbolt|.*bucket|.*unreachable)"
         r"|failed to recover v3 backend|fail(ed)? to open (the )?database|snap(shot)?: .*(empty|corrupt|crc)"
-        r"|snapshot file (path )?(doesn't exist|not found)|max entry size limit exceeded"
-        r"|unexpected fault address|wal: .*(unexpected|corrupt)"
+        r"|snapshot file (path )?(doesn't exist|not found)"
+        r"|unexpected fault address|panic: runtime error: (index|slice bounds) out of range"
         r"|invalid (page|checksum|meta)|version mismatch",
         "database corrupt",
     ),

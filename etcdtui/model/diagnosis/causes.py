@@ -63,6 +63,8 @@ class Cause(StrEnum):
     HUNG = "hangs"
     WIPED = "data wiped"
     DAMAGED = "data damaged"
+    FILESYSTEM = "file system error"
+    MEMORY = "out of memory"
     DIVERGED = "data diverged"
     REMOVED = "removed"
     MISCONFIGURED = "misconfigured"
@@ -160,6 +162,12 @@ TREATMENTS: dict[Cause, Treatment] = {
         Advice.REPLACE, "Replace the member: it cannot rejoin with its old ID", case=_CRASH
     ),
     Cause.DAMAGED: Treatment(Advice.REPLACE, "Replace the member", case=_CRASH),
+    Cause.FILESYSTEM: Treatment(
+        Advice.REPAIR, "Repair the disk first: a new member would fail on it too", "sudo journalctl -k -p err"
+    ),
+    Cause.MEMORY: Treatment(
+        Advice.REPAIR, "Free memory there. Do not replace the member", "ps -eo rss,comm --sort=-rss | head"
+    ),
     Cause.DIVERGED: Treatment(
         Advice.REPLACE, "Compare all members (:hashes), then replace the one that differs", case=_CRASH
     ),

@@ -211,7 +211,7 @@ def test_only_the_last_words_of_a_process_count() -> None:
     old, new = zap(1, "walpb: crc mismatch"), zap(50, "slow fdatasync")
     assert [s.name for s in recognise([old, new], running=False)] == ["slow-disk"]
     assert [s.name for s in recognise([zap(45, "walpb: crc mismatch"), new], running=False)] == [
-        "damaged", "slow-disk",
+        "wal", "slow-disk",
     ]  # fmt: skip
     moment = recognise([new], running=False)[0].at
     assert moment is not None

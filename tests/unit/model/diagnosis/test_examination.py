@@ -802,3 +802,20 @@ def test_missing_pod_points_to_the_manifest_only_on_a_ready_node(ready, cause):
 def test_disk_is_short_before_the_kubelet_evicts_pods():
     disk = DiskSpace("/var", 100 * GIB, 16 * GIB)
     assert look(WELL, probe(tries(), own(RUNNING, disk=disk))).cause is Cause.DISK_FILLS
+
+
+@pytest.mark.parametrize(
+    ("line", "cause"),
+    [
+        (fatal("wal: file not found"), Cause.DAMAGED),
+        (fatal("walpb: crc mismatch"), Cause.DAMAGED),
+        ("panic: a3 state.commit 912 is out of range [1, 900]", Cause.DAMAGED),
+        (fatal("failed to open database: input/output error"), Cause.FILESYSTEM),
+        (fatal("open /var/lib/etcd/member/wal: structure needs cleaning"), Cause.FILESYSTEM),
+        (fatal("failed to open database: cannot allocate memory"), Cause.MEMORY),
+        ("fatal error: runtime: out of memory", Cause.MEMORY),
+        ("panic: runtime error: invalid memory address or nil pointer dereference", Cause.CRASH_LOOP),
+    ],
+)
+def test_crash_is_called_damaged_data_only_by_words_about_its_data(line, cause):
+    assert look(DOWN, probe(tries(REFUSED), own(ended(2, line)))).cause is cause
