@@ -96,8 +96,9 @@ def advise(
     gaps = tuple(gap(b, newest, foreign=foreign_to(view, b), now=view.now) for b in backups)
     need, reason, ways = _answer(view, health, ranked, gaps)
     lost = health.level is Level.NO_QUORUM and not keeper(view)
-    if lost and newest is not None and (quorum_hosts is None or quorum_hosts):
-        ways = (*ways, _quorum_restore(newest, quorum_hosts))
+    sound = best(one for one in ranked if not one.cannot_start)
+    if lost and sound is not None and (quorum_hosts is None or quorum_hosts):
+        ways = (*ways, _quorum_restore(sound, quorum_hosts))
     answers = health.level in ANSWERING
     return Advice(
         need,
@@ -179,6 +180,7 @@ def _voters(health: ClusterHealth, ranked: Sequence[Survivor]) -> _Voters:
     place = {one.name: number for number, one in enumerate(ranked) if one.usable}
     answers = {one.name for one in ranked if one.usable and one.running}
     unread = {one.name for one in ranked if one.unread}
+    lost = {one.name for one in ranked if one.cannot_start}
     found = _Voters(0)
     for row in health.members:
         name = row.member.label
@@ -187,6 +189,8 @@ def _voters(health: ClusterHealth, ranked: Sequence[Survivor]) -> _Voters:
         # Of one whose host is unknown, no data is in the survey. One that is down has just ended.
         if row.runs or (name in answers and row.state is not MemberState.DOWN):
             found.answering.append(row)
+        elif name in lost:
+            continue
         elif row.state is MemberState.SILENT and (name in place or _reached(row)):
             found.waiting.append(row)
         elif name in place:

@@ -52,6 +52,7 @@ class Survivor:
     trouble: str = ""  # sentence that says why the data is unknown
     absent: bool = False  # the host has no data
     unread: bool = False  # it may have intact data, which could not be read
+    cannot_start: bool = False  # by its diagnosis, etcd ends over this data at every start
 
     @property
     def usable(self) -> bool:
@@ -62,6 +63,8 @@ class Survivor:
         """State in words."""
         if self.running:
             return "answers"
+        if self.cannot_start:
+            return "cannot start with its data"
         return "does not answer" if self.position is not None else "is not known"
 
 

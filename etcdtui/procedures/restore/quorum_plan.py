@@ -148,6 +148,8 @@ def _recovery(looked: Survey, wanted: str | None) -> tuple[Candidate, tuple[str,
 def _unfit(candidate: Candidate) -> str:
     if candidate.script.does.stops_all or not restores_quorum(candidate.report):
         return "it has no quorum-restore.sh with its pod"
+    if candidate.survivor is not None and candidate.survivor.cannot_start:
+        return "etcd cannot start with its data"
     survivor = candidate.survivor
     if survivor is None or not survivor.usable:
         trouble = survivor.trouble.rstrip(".") if survivor else ""

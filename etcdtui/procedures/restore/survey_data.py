@@ -14,7 +14,9 @@ from urllib.parse import urlsplit
 from etcdtui.errors import EtcdTuiError, NotFound
 from etcdtui.etcd.snapshot.bbolt import Damaged
 from etcdtui.model.advice.surviving_data import Position, Survivor
+from etcdtui.model.cluster.health import MemberState, judge
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.diagnosis.report import Cause, examine
 from etcdtui.model.members import EndpointStatus, Member, MemberList
 from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.remote.etcd_data import OnDisk, read_position
@@ -49,6 +51,7 @@ class _Asked:
     trouble: str = "It did not answer in time."
     absent: bool = False
     unread: bool = True  # it may have intact data
+    cannot_start: bool = False
 
 
 def gather(
@@ -84,9 +87,21 @@ def _ask(world: ClusterAccess, one: _Asked, hear: Hear) -> None:
         one.trouble, one.unread = exc.message, False
     except EtcdTuiError as exc:
         one.trouble = why_unread(one.host, exc)
+    one.cannot_start = _diagnose_lost_data(world, one.host)
     found = one.found
     said = f"Its data is at revision {grouped(found.position.revision)}." if found else one.trouble
     hear(SurveyProgress(name, said, trouble=found is None and not one.absent))
+
+
+def _diagnose_lost_data(world: ClusterAccess, host: HostView) -> bool:
+    """A readable database is not enough to start: its log may be damaged."""
+    view = world.view()
+    member = member_of(view, host)
+    row = judge(view).member(member.id) if member else None
+    if row is None or row.state is not MemberState.DOWN or host.link.problem is not None:
+        return False
+    probe = world.examine(row.member.id, lambda seen: None)
+    return examine(world.view(), row.member.id, probe).cause in (Cause.DAMAGED, Cause.WIPED)
 
 
 def why_unread(host: HostView, error: EtcdTuiError) -> str:
@@ -123,6 +138,7 @@ def _survivor(view: ClusterView, listing: MemberList | None, asked: _Asked) -> S
         trouble="" if position else asked.trouble,
         absent=position is None and asked.absent,
         unread=position is None and asked.unread,
+        cannot_start=status is None and asked.cannot_start,
     )
 
 
