@@ -314,6 +314,7 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     silence.manifest,
     silence.full_disk,
     silence.ended,
+    silence.diagnose_defragmentation,
     silence.frozen,
     _certificate,
     _tls,

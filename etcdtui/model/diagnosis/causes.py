@@ -60,6 +60,7 @@ class Cause(StrEnum):
     KUBELET_STOPPED = "kubelet stopped"
     CRASH_LOOP = "crash loop"
     FROZEN = "frozen"
+    DEFRAGMENTING = "being defragmented"
     HUNG = "hangs"
     WIPED = "data wiped"
     DAMAGED = "data damaged"
@@ -155,6 +156,7 @@ TREATMENTS: dict[Cause, Treatment] = {
     Cause.FROZEN: Treatment(
         Advice.RESTART, "Stop its container, the kubelet restarts it", "sudo crictl stop {container}"
     ),
+    Cause.DEFRAGMENTING: Treatment(Advice.WAIT, "Do not restart it: it answers again when it has finished"),
     Cause.HUNG: Treatment(
         Advice.RESTART, "Stop its container, the kubelet restarts it", "sudo crictl stop {container}"
     ),

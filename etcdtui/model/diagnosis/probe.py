@@ -123,6 +123,7 @@ class DataSeen:
     present: bool = False
     database: int | None = None
     wal_files: int | None = None
+    rewritten: float | None = None  # last write to the new file of a defragmentation, epoch seconds
 
 
 @dataclass(frozen=True, slots=True)

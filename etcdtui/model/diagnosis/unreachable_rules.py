@@ -18,6 +18,7 @@ from etcdtui.text import age, counted, listed, size
 STARTUP = 190.0
 _LISTENS = 30.0  # seconds after which etcd has opened its ports, unless it waits for something
 BUSY = 3.0  # runnable processes for each processor from which a missing response says nothing about etcd
+_REWRITES = 300.0  # seconds without a write after which a defragmentation has failed or hangs
 PATIENCE = 300.0  # seconds for which an unreachable machine may just be rebooting
 
 _BY_SIGNATURE = {
@@ -216,6 +217,27 @@ def ended(e: Evidence) -> Diagnosis | None:
 
 def _code(container: ContainerSeen | None) -> str:
     return f" (exit code {container.exit_code})" if container and container.exit_code is not None else ""
+
+
+def diagnose_defragmentation(e: Evidence) -> Diagnosis | None:
+    """Its new database file was written lately, by this process: a crash leaves one behind, too."""
+    data, container = e.probe.own.data if e.probe.own else None, e.container
+    if data is None or data.rewritten is None or container is None or container.started is None:
+        return None
+    if (
+        e.row.votes
+        or not container.running
+        or container.process == "T"
+        or data.rewritten <= container.started
+    ):
+        return None
+    quiet = max(0.0, e.probe.began + (e.clock_offset or 0.0) - data.rewritten)
+    if quiet > _REWRITES:
+        return None
+    lasted = e.row.lasted(e.view.now)
+    what = f"etcd on {e.name} is being defragmented{f', for {lasted}' if lasted else ''}"
+    because = (f"it wrote to member/snap/db.tmp {age(quiet)} ago",)
+    return Diagnosis(Cause.DEFRAGMENTING, what, because, Sure.CERTAIN)
 
 
 def frozen(e: Evidence) -> Diagnosis | None:

@@ -312,7 +312,7 @@ def _moment(told: str) -> float | None:
 
 def _data(found: Mapping[str, Sequence[str]], layout: Layout) -> DataSeen:
     database, wal = _whole(_one(found, "database")), _whole(_one(found, "wal"))
-    return DataSeen(layout.at(layout.data), "data" in found, database, wal)
+    return DataSeen(layout.at(layout.data), "data" in found, database, wal, _number(_one(found, "rewritten")))
 
 
 def _load(lines: Sequence[str]) -> float | None:

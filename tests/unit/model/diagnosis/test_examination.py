@@ -819,3 +819,19 @@ def test_disk_is_short_before_the_kubelet_evicts_pods():
 )
 def test_crash_is_called_damaged_data_only_by_words_about_its_data(line, cause):
     assert look(DOWN, probe(tries(REFUSED), own(ended(2, line)))).cause is cause
+
+
+@pytest.mark.parametrize(
+    ("written", "started", "process", "cause"),
+    [
+        (2, 3600, "S", Cause.DEFRAGMENTING),
+        (2, 3600, "D", Cause.DEFRAGMENTING),
+        (2, 3600, "T", Cause.FROZEN),
+        (900, 3600, "S", Cause.HUNG),
+        (250, 200, "S", Cause.HUNG),
+    ],
+)
+def test_silent_member_is_defragmenting_only_while_it_writes_the_new_file(written, started, process, cause):
+    data = DataSeen("/var/lib/etcd", True, rewritten=NOW - written)
+    seen = own(replace(RUNNING, process=process, started=NOW - started), data=data)
+    assert look(view_of(gone(3, Fault.SILENT)), probe(tries(SILENT), seen)).cause is cause
