@@ -286,6 +286,10 @@ def _nodes(case: _Case, facts: ApiFacts) -> Iterator[Reason]:
             yield warn(f"{said} already.") if node.name == mine else no(f"{said}.")
     for row in case.health.members:
         name = row.member.name
+        if not row.member.started:
+            good = False
+            yield no(f"The member {row.member.hex_id} never started: start or remove it first.")
+            continue
         if name not in known:
             good = False
             yield no(f"The API has no node {row.member.label}.")

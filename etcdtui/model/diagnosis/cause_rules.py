@@ -127,6 +127,7 @@ def _unstarted(e: Evidence) -> Diagnosis | None:
         f"{e.name} was added, but never started",
         ("the member list has no name for it",),
         Sure.CERTAIN,
+        "Start it, or remove it if no node is joining. It does not vote" if e.row.member.learner else "",
     )
 
 

@@ -40,6 +40,8 @@ def failed(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
 
 def _next_step(health: ClusterHealth, row: MemberHealth) -> str:
     diagnose = f"enter: diagnose {row.member.label}."
+    if row.member.learner and not row.member.started:
+        return "Start it, or remove it if no node is joining. enter: diagnose it."
     if health.level is Level.DEGRADED and not health.quorum.tolerance and health.quorum.voters > 1:
         return f"{diagnose} Until then reboot no other node."
     return diagnose
@@ -83,6 +85,8 @@ def _trouble(row: MemberHealth, now: float) -> str:
             return "running, but cut off from the quorum"
         case MemberState.FOREIGN:
             return "another etcd answers at its address"
+        case MemberState.UNSTARTED if row.member.learner:
+            return "a learner that never started; it does not vote"
         case MemberState.UNSTARTED:
             return "added, but never started; it counts for the quorum"
     return "state unknown"
@@ -141,7 +145,7 @@ def alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
 def learners(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Members that do not vote yet."""
     for row in health.members:
-        if row.member.learner:
+        if row.member.learner and row.member.started:
             behind = f"It is {text.grouped(row.lag)} entries behind." if row.lag is not None else ""
             yield Finding(
                 3,

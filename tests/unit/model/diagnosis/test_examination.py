@@ -835,3 +835,10 @@ def test_silent_member_is_defragmenting_only_while_it_writes_the_new_file(writte
     data = DataSeen("/var/lib/etcd", True, rewritten=NOW - written)
     seen = own(replace(RUNNING, process=process, started=NOW - started), data=data)
     assert look(view_of(gone(3, Fault.SILENT)), probe(tries(SILENT), seen)).cause is cause
+
+
+def test_learner_that_never_started_is_one_finding_without_a_vote():
+    spare = member(4, name="", client_urls=(), learner=True)
+    view = healthy(members=Reading(MemberList(0xC1, (*map(member, (1, 2, 3)), spare), 0xA1), NOW))
+    (finding,) = [one for one in find(view, judge(view)) if one.member_id == spare.id]
+    assert "does not vote" in finding.sentence
