@@ -94,7 +94,8 @@ def _reasons(
     if not leads and row.role == "leader" and len(health.members) > 1:
         yield "it leads, and every write would wait for it."
     yield from _no_room(row)
-    yield from _others_at_work(view)
+    if not out_of_space:  # else their progress cannot be stored, and they wait for this repair
+        yield from list_rollouts(view)
 
 
 def is_only_full(row: MemberHealth) -> bool:
@@ -112,7 +113,8 @@ def _no_room(row: MemberHealth) -> Iterator[str]:
         )
 
 
-def _others_at_work(view: ClusterView) -> Iterator[str]:
+def list_rollouts(view: ClusterView) -> Iterator[str]:
+    """What may restart a member, by the API; a clause for each."""
     facts = view.api.current(view.now, FRESH_API)
     if facts is None:
         return

@@ -15,7 +15,7 @@ from typing import Any
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.etcd.commands import alarm_disarm, compact, get_at, put
 from etcdtui.etcd.commands import delete as delete_key
-from etcdtui.model.advice.defragmentation import NOSPACE, defects, may_defragment
+from etcdtui.model.advice.defragmentation import NOSPACE, defects, list_rollouts, may_defragment
 from etcdtui.model.cluster.backup_inventory import last_proven
 from etcdtui.model.cluster.health import MemberHealth, judge
 from etcdtui.model.cluster.reach import Reach
@@ -99,7 +99,10 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str, now: flo
         offered = _plan_backup(view, world, procedure_id, now).parameters
     except NotAllowed as exc:
         reasons += [f"No backup can be taken first: {exc.message}", _tell_last_backup(view)]
-    return _procedure(procedure_id, view.name, decided, turns, offered, tuple(reasons))
+    made = _procedure(procedure_id, view.name, decided, turns, offered, tuple(reasons))
+    if rollout := next(list_rollouts(view), ""):
+        return replace(made, summary=(*made.summary, ("Caution", f"{rollout} A member may restart")))
+    return made
 
 
 def rebuild(kind: str, procedure_id: str, cluster: str, parameters: Mapping[str, str]) -> Procedure:

@@ -12,6 +12,7 @@ import pytest
 from etcdtui.cli.headless import Console
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.commands import ClientAccess
+from etcdtui.model.cluster.platform import NodeFacts, NodeUpdate, OperatorFacts
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.problems import Fault, Problem
@@ -24,7 +25,7 @@ from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from etcdtui.procedures.states import Ending
 from tests.procedures import FakeJobs, FakeWorld, dropped, plan_of, run
-from tests.views import MIB, NOW, endpoint, gone, healthy, host, status
+from tests.views import MIB, NOW, api, endpoint, gone, healthy, host, status
 
 ALL = (1, 2, 3)
 NOSPACE = ("memberID:161 alarm:NOSPACE ",)
@@ -226,3 +227,22 @@ def test_every_precheck_is_the_only_one_that_refuses_in_some_case_above(kind: st
         refusing = [n for n, check in enumerate(made.step(key).prechecks) if not check(world).allowed]
         alone.add((key.split()[0], *refusing))
     assert alone == {(step.key.split()[0], n) for step in made.steps for n in range(len(step.prechecks))}
+
+
+@pytest.mark.parametrize(
+    "facts",
+    [
+        api(operators=(OperatorFacts("etcd", True, True, False),)),
+        api(nodes=tuple(NodeFacts(f"masternode{n}", "", True, update=NodeUpdate.RUNNING) for n in ALL)),
+    ],
+    ids=["rollout", "update"],
+)
+def test_update_refuses_defrag_but_only_warns_under_nospace(facts):
+    fragmented, full = World("defragment"), World("nospace")
+    for world in (fragmented, full):
+        world.shown = replace(world.shown, api=facts)
+    with pytest.raises(NotAllowed):
+        fragmented.plan()
+    plan = full.plan()
+    assert "Caution" in dict(plan.summary)
+    assert all(check(full).allowed for check in plan.step("defragment a3").prechecks)
