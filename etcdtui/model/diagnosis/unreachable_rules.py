@@ -351,7 +351,7 @@ def _unanswered(e: Evidence, because: tuple[str, ...]) -> Diagnosis:
     if own is not None and not own.whole and not no_quorum:
         what = f"etcd on {e.name} is not responding: it is suspended, hangs, or lacks CPU"
         unseen = "the API does not show its process"
-        step = "Check its process from a debug pod, and restart it only if it is stuck"
+        step = "Check its process, and restart it only if it is stuck"
         return Diagnosis(Cause.HUNG, what, (unseen, *because), Sure.UNSURE, step, "", by_silence=True)
     load = own.load if own else None
     if load is not None and load >= BUSY:
