@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from etcdtui.errors import EtcdTuiError, KubeletSilent, PodMissing, Unreachable
+from etcdtui.errors import Dropped, EtcdTuiError, KubeletSilent, PodMissing, Unreachable
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.checks import RunContext
 from etcdtui.procedures.engine.history import StepHistory
@@ -39,7 +39,8 @@ class Executor:
         except (KubeletSilent, PodMissing) as exc:  # it did not start
             stuck(session, step, str(exc))
         except Unreachable as exc:
-            unsure(session, step, f"{exc} Whether the command ran there is unknown.")
+            said = exc.message if isinstance(exc, Dropped) else exc  # its hint would say the same
+            unsure(session, step, f"{said} Whether the command ran there is unknown.")
         except EtcdTuiError as exc:
             stuck(session, step, str(exc))
         session.output(step, done.out(), stderr=False)
