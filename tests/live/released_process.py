@@ -23,6 +23,8 @@ from etcdtui.procedures.engine import Engine
 def main(configuration, state, kind, name=""):
     cluster = Cluster(config.load(configuration).cluster(None), state)
     cluster.start()
+    # It takes a host that it has not heard from yet to be off.
+    cluster.wait(lambda view: sum(bool(h.facts.value or h.link.problem) for h in view.hosts) >= 3, 120)
     operations = Operations(cluster, state)
     made = None
     while made is None:
