@@ -93,7 +93,7 @@ def decide_manifest(world: ClusterAccess, probe: Probe, decided: RepairDecision)
 
 
 def _find_installed_manifest(world: ClusterAccess, decided: RepairDecision) -> str:
-    """The manifest of the revision that the operator reports for the node; empty if there is none."""
+    """The manifest of the revision that the operator reports for the node; empty if unknown."""
     for node in parse_rollout(world.objects().get(ETCD)).nodes:
         if node.name == decided.name and node.current:
             return f"{decided.layout.at(decided.layout.resources)}/etcd-pod-{node.current}/{scripts.MANIFEST}"
