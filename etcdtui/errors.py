@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from etcdtui.refusals import Refusal
+
 
 class EtcdTuiError(Exception):
     """``message``: what failed and where. ``hint``: what to do, may be empty."""
@@ -141,9 +143,16 @@ class Invalid(EtcdTuiError):
 class NotAllowed(EtcdTuiError):
     """etcdtui refuses; the message says why and what would have happened."""
 
+    def __init__(self, message: str, hint: str = "", *, code: Refusal = Refusal.UNSPECIFIED) -> None:
+        super().__init__(message, hint)
+        self.code = code
+
 
 class NothingToDo(NotAllowed):
     """Not done, because the goal is already reached."""
+
+    def __init__(self, message: str, hint: str = "") -> None:
+        super().__init__(message, hint, code=Refusal.NOTHING_TO_DO)
 
 
 class Cancelled(EtcdTuiError):

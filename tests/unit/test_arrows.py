@@ -23,7 +23,7 @@ def test_the_import_contracts_hold() -> None:
 
 @pytest.mark.parametrize("room", ["model", "etcd", "errors.py"])
 def test_the_nouns_and_the_parsers_know_the_standard_library_only(room: str) -> None:
-    ours = {"etcdtui.model", "etcdtui.etcd", "etcdtui.text", "etcdtui.errors"}
+    ours = {"etcdtui.model", "etcdtui.etcd", "etcdtui.text", "etcdtui.errors", "etcdtui.refusals"}
     path = ROOT / "etcdtui" / room
     for file in sorted(path.rglob("*.py")) if path.is_dir() else [path]:
         for name in _imported(file):

@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from etcdtui.refusals import Refusal
+
 
 class Weight(StrEnum):
     """Weight of a reason: a warning does not forbid, a single NO does."""
@@ -18,6 +20,7 @@ class Weight(StrEnum):
 class Reason:
     weight: Weight
     sentence: str
+    code: Refusal = Refusal.UNSPECIFIED  # of a NO
 
 
 def ok(sentence: str) -> Reason:
@@ -28,5 +31,5 @@ def warn(sentence: str) -> Reason:
     return Reason(Weight.WARNING, sentence)
 
 
-def no(sentence: str) -> Reason:
-    return Reason(Weight.NO, sentence)
+def no(sentence: str, code: Refusal = Refusal.UNSPECIFIED) -> Reason:
+    return Reason(Weight.NO, sentence, code)

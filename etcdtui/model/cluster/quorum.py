@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from etcdtui.model.members import Member
+from etcdtui.refusals import Refusal
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +48,7 @@ class CheckResult:
     allowed: bool
     reason: str
     facts: Mapping[str, Any] = field(default_factory=dict)
+    code: Refusal = Refusal.UNSPECIFIED  # of a refusal
 
 
 def quorum_of(members: Collection[Member], healthy: Collection[int]) -> Quorum:

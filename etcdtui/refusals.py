@@ -1,0 +1,22 @@
+"""Codes of refusals. The values are public: they stand in JSON and in the journal, and never change."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+
+class Refusal(StrEnum):
+    """Why etcdtui does not do what was asked."""
+
+    UNSPECIFIED = "unspecified"
+    READ_ONLY = "read-only"
+    NOTHING_TO_DO = "nothing-to-do"
+    NO_QUORUM = "no-quorum"
+    QUORUM_AT_RISK = "quorum-at-risk"
+    STALE_DATA = "stale-data"
+    NEEDS_SSH = "needs-ssh"
+    UPDATE_RUNNING = "update-running"
+    OTHER_CLUSTER = "other-cluster"
+    OTHER_HOST = "other-host"
+    LOCKED = "locked"
+    UNREADABLE_RECORD = "unreadable-record"
