@@ -59,6 +59,8 @@ def as_json(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, .
         "last_proven": _backup(last, view) if (last := last_proven(view)) else None,
         "findings": [
             {
+                "code": finding.code,
+                "cause": finding.cause,
                 "severity": finding.severity.value,
                 "subject": finding.subject,
                 "sentence": finding.sentence,

@@ -63,12 +63,12 @@ def _causes(drill: Drill, facts: Facts) -> Iterator[str]:
         looks = [look for look in facts.examined if look.member == member]
         right = next((look for look in looks if look.cause in causes), None)
         if right is not None:
-            yield f"You found the cause after {age(right.at - facts.began)}: {member}, {right.cause.value}."
+            yield f"You found the cause after {age(right.at - facts.began)}: {member}, {right.cause.words}."
         elif looks:
-            called, after = looks[0].cause.value, age(looks[0].at - facts.began)
-            yield f"{member} was diagnosed after {after} as “{called}”; the cause was “{causes[0].value}”."
+            called, after = looks[0].cause.words, age(looks[0].at - facts.began)
+            yield f"{member} was diagnosed after {after} as “{called}”; the cause was “{causes[0].words}”."
         else:
-            yield f"{member} was never diagnosed (enter on its row). The cause: “{causes[0].value}”."
+            yield f"{member} was never diagnosed (enter on its row). The cause: “{causes[0].words}”."
 
 
 def _needless(drill: Drill, facts: Facts) -> Iterator[str]:

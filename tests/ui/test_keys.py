@@ -14,6 +14,7 @@ from frames import frame
 from etcdtui.errors import HostKeyUnknown, NotAllowed
 from etcdtui.model.backups.locations import LocationView
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.readings import Reading
 from etcdtui.procedures.backup.upload_plan import UploadRequest
@@ -398,7 +399,9 @@ async def test_findings_come_and_go_while_another_pane_covers_them() -> None:
         await it.look(fakes.slow())
         await it.press("3")
         assert not findings.size, "at 80x24 the backups stand in their place"
-        some = [Finding(n, f"{n}", Severity.ADVICE, f"finding {n}", "seen", "look") for n in range(9)]
+        some = [
+            Finding(Code.LEARNER, f"{n}", Severity.ADVICE, f"finding {n}", "seen", "look") for n in range(9)
+        ]
         for left in (9, 2, 1, 0, 2):
             findings.show(some[:left])
             await it.settle()

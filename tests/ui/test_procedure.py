@@ -9,6 +9,7 @@ import fakes
 import pytest
 from driving import Driven, driven
 
+from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.procedures.engine.procedure import Event, Finished, Progress, Step, StepChanged, UserAnswer
 from etcdtui.procedures.states import Choice, Ending, StepState
@@ -282,7 +283,9 @@ async def test_nobody_is_told_to_wait_for_his_own_procedure() -> None:
     """It may wait for him; its lock is on the hosts."""
     async with driven() as it:
         run = fakes.backup_plan().id
-        it.app.findings = lambda view, health: (Finding(5, f"lock-{run}", Severity.ADVICE, "Running: it."),)
+        it.app.findings = lambda view, health: (
+            Finding(Code.LOCK_HELD, f"lock-{run}", Severity.ADVICE, "Running: it."),
+        )
         await it.look(fakes.healthy())
         assert "Running: it." in it.text
         await at_the_gate(it)

@@ -19,6 +19,7 @@ from etcdtui.model.findings import (
     platform,
     quorum,
 )
+from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.text import clean
 
@@ -42,7 +43,7 @@ def find(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
     # A hosted control plane has none of the parts that the other rules check.
     rules = quorum.RULES if other is not None and other.hosted and not health.members else RULES
     found = merge_effects([finding for rule in rules for finding in _apply(rule, view, health)])
-    return tuple(sorted(found, key=lambda f: (_ORDER[f.severity], f.rank, f.key)))
+    return tuple(sorted(found, key=lambda f: (_ORDER[f.severity], f.code.rank, f.key)))
 
 
 def _apply(rule: Rule, view: ClusterView, health: ClusterHealth) -> list[Finding]:
@@ -53,7 +54,7 @@ def _apply(rule: Rule, view: ClusterView, health: ClusterHealth) -> list[Finding
         name = getattr(rule, "__name__", "?").replace("_", " ")
         return [
             Finding(
-                9,
+                Code.INTERNAL_ERROR,
                 f"defect-{name}",
                 Severity.WARNING,
                 f"Defect in etcdtui: it could not check “{name}”.",

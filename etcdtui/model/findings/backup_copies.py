@@ -13,6 +13,7 @@ from etcdtui.model.cluster.backup_inventory import last_proven, looked_in, owed_
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.findings.host_backups import none_found, take_one
 from etcdtui.model.write_keys import WriteKey
@@ -28,7 +29,7 @@ def verified(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     last, off = last_proven(view), last_proven(view, off_cluster=True)
     if off is not None and _age(view, off) <= view.max_backup_age:
         yield Finding(
-            8,
+            Code.BACKUP_GOOD,
             "backup",
             Severity.GOOD,
             f"Last verified backup off the cluster: {text.age(_age(view, off))} old.",
@@ -41,7 +42,7 @@ def verified(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     elif _age(view, last) > view.max_backup_age:
         newer = view.known_backups[0]
         yield Finding(
-            4,
+            Code.BACKUP_OLD,
             "backup",
             Severity.WARNING,
             f"The last verified backup is {text.age(_age(view, last))} old.",
@@ -51,7 +52,7 @@ def verified(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         )
     else:
         yield Finding(
-            4,
+            Code.BACKUP_NOT_OFF_CLUSTER,
             "backup",
             Severity.WARNING,
             f"The last backup ({text.age(_age(view, last))} old) is on the cluster only."
@@ -69,14 +70,16 @@ def _none_verified(view: ClusterView, health: ClusterHealth) -> Finding:
     ahead = next((b for b in view.known_backups if b.proven and b.age(view.now) is None), None)
     complete = next((backup for backup in view.known_backups if backup.complete), None)
     if ahead is not None:
+        code = Code.BACKUP_AGE_UNKNOWN
         sentence = "The last verified backup is dated in the future: its age is unknown."
         evidence = f"{_where(ahead)} Compare the clocks of this machine and of the hosts."
     elif complete is None:
-        sentence, evidence = none_found(view), looked_in(view)
+        code, sentence, evidence = Code.BACKUP_MISSING, none_found(view), looked_in(view)
     else:
+        code = Code.BACKUP_UNVERIFIED
         sentence, evidence = "No backup is verified.", f"The last one: {_where(complete)}"
     evidence = f"{evidence} {aside}".strip()
-    return Finding(4, "backup", Severity.WARNING, sentence, evidence, take_one(view, health))
+    return Finding(code, "backup", Severity.WARNING, sentence, evidence, take_one(view, health))
 
 
 def unlisted(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -88,7 +91,7 @@ def unlisted(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         known = seen.sets.age(view.now)
         since = f"What is shown is {text.age(known)} old." if known is not None else ""
         yield Finding(
-            4,
+            Code.LOCATION_UNLISTED,
             f"place-{text.clean(seen.place.label)}",
             Severity.WARNING,
             f"Backups {_in(seen.place)} cannot be listed.",
@@ -107,7 +110,7 @@ def missing_uploads(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
         proofs = [b.manifest.proven.timestamp() for b in backups if b.manifest is not None]
         under_way = all(view.now - proof < SENDING for proof in proofs)
         yield Finding(
-            5,
+            Code.UPLOAD_MISSING,
             f"owed-{text.clean(store)}",
             Severity.ADVICE if under_way else Severity.WARNING,
             f"Store “{text.clean(store)}” lacks {text.counted(len(backups), 'verified backup')}.",
@@ -126,7 +129,7 @@ def damaged(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         label = text.clean(seen.place.label)
         if halves and not seen.place.is_host:
             yield Finding(
-                5,
+                Code.BACKUP_INCOMPLETE,
                 f"half-{label}",
                 Severity.ADVICE,
                 f"{text.counted(len(halves), 'incomplete backup')} {_in(seen.place)}.",
@@ -137,7 +140,7 @@ def damaged(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             )
         if odd:
             yield Finding(
-                4,
+                Code.MANIFEST_MISMATCH,
                 f"manifest-{label}",
                 Severity.WARNING,
                 f"{text.counted(len(odd), 'backup does', 'backups do')} not match "
@@ -150,7 +153,7 @@ def damaged(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     dirty = _dirty(IdentityKey(view.known_backups))
     if dirty:
         yield Finding(
-            6,
+            Code.BACKUP_DIRTY,
             "dirty",
             Severity.ADVICE,
             f"{text.counted(len(dirty), 'backup')} may be inconsistent: taken during a rollout.",

@@ -8,6 +8,8 @@ from enum import StrEnum
 
 from etcdtui.model.cluster.health import ClusterHealth, Level, MemberHealth, MemberState
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.findings.codes import Code
 from etcdtui.model.members import Member
 
 NO_HOST, NO_NETWORK = "no-host", "no-network"  # keys: no host lets us in; none can be reached at all
@@ -26,13 +28,13 @@ class Severity(StrEnum):
 class Finding:
     """``sentence``: the fact, ``next_step``: what to do, with its key.
 
-    ``rank`` sorts findings of equal severity, 0 first. ``key`` is constant while the problem lasts.
+    ``key`` tells findings of one code apart, and is constant while the problem lasts.
     ``effect_of``: keys of findings that explain this one; if one of them exists, this one becomes its
     evidence. ``member_id``: the member whose diagnosis `enter` opens. ``host_key``: fingerprint of an SSH
-    host key that the user has to confirm.
+    host key that the user has to confirm. ``cause``: what the diagnosis of that member found.
     """
 
-    rank: int
+    code: Code
     key: str
     severity: Severity
     sentence: str
@@ -42,6 +44,7 @@ class Finding:
     host_key: str = ""
     member_id: int | None = None
     effect_of: tuple[str, ...] = ()
+    cause: Cause | None = None
 
 
 Rule = Callable[[ClusterView, ClusterHealth], Iterator[Finding]]

@@ -9,6 +9,7 @@ from etcdtui.model.backups.time_taken import age_of
 from etcdtui.model.cluster.backup_inventory import looked_in
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.write_keys import WriteKey
 
@@ -18,7 +19,7 @@ def backups(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     for backup in view.backups:
         if not backup.complete and not backup.writing and backup.packed is None:
             yield Finding(
-                5,
+                Code.BACKUP_INCOMPLETE,
                 f"half-{backup.host}-{backup.stamp}",
                 Severity.ADVICE,
                 f"{backup.host}: backup {backup.stamp} is incomplete.",
@@ -38,7 +39,7 @@ def _on_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     if not complete:
         unseen = [host.name for host in view.hosts if host.facts.value is None]
         yield Finding(
-            4,
+            Code.BACKUP_MISSING,
             "backup",
             Severity.WARNING,
             none_found(view),
@@ -49,7 +50,7 @@ def _on_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     ages = [(old, b) for b in complete if (old := age_of(b.taken, view.now)) is not None]
     if not ages:
         yield Finding(
-            4,
+            Code.BACKUP_AGE_UNKNOWN,
             "backup",
             Severity.WARNING,
             "The last backup is dated in the future: its age is unknown.",
@@ -60,7 +61,7 @@ def _on_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     old, last = min(ages, key=lambda aged: aged[0])
     late = old > view.max_backup_age
     yield Finding(
-        4 if late else 8,
+        Code.BACKUP_OLD if late else Code.BACKUP_ON_CLUSTER,
         "backup",
         Severity.WARNING if late else Severity.ADVICE,
         f"The last backup is {text.age(old)} old."
@@ -90,7 +91,7 @@ def cut(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         facts = host.facts.value
         if facts is not None and facts.backups_cut:
             yield Finding(
-                8,
+                Code.BACKUPS_TOO_MANY,
                 f"backups-cut-{host.name}",
                 Severity.ADVICE,
                 f"{host.name}: too many backups, {text.counted(facts.backups_cut, 'file')} not shown.",

@@ -13,6 +13,7 @@ from etcdtui.model.cluster.health import ClusterHealth, not_in_cluster
 from etcdtui.model.cluster.platform import Certificate, HostFacts
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import (
     NO_HOST,
     NO_NETWORK,
@@ -47,7 +48,7 @@ def hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             continue
         if host.facts.problem is not None:
             yield Finding(
-                4,
+                Code.HOST_UNREADABLE,
                 f"look-{host.name}",
                 Severity.WARNING,
                 f"{host.name}: files and disks cannot be read.",
@@ -57,7 +58,7 @@ def hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             )
         if host.missing:
             yield Finding(
-                5,
+                Code.HOST_LACKS_TOOLS,
                 f"missing-{host.name}",
                 Severity.ADVICE,
                 f"{host.name}: etcd cannot be queried from this host.",
@@ -86,7 +87,7 @@ def _without_exec(hosts: Sequence[HostView]) -> Finding:
     problem = hosts[0].link.problem
     assert problem is not None
     return Finding(
-        3,
+        Code.EXEC_FORBIDDEN,
         "exec",
         Severity.WARNING,
         "etcd cannot be queried: this login may not run commands in its pods.",
@@ -106,7 +107,7 @@ def _none_reached(view: ClusterView) -> Finding | None:
         return None  # the finding about the API covers them
     off = bool(faults & {Fault.SILENT, Fault.UNREACHABLE})
     return Finding(
-        0,
+        Code.NO_HOST_REACHABLE,
         NO_NETWORK if off else NO_HOST,
         Severity.WARNING,
         f"No host is reachable over SSH ({problems[0].fault}).",
@@ -121,7 +122,7 @@ def _unreachable(view: ClusterView, health: ClusterHealth, host: HostView) -> Fi
     since = f" For {text.age(view.now - host.link.since)}." if host.link.since is not None else ""
     if not_in_cluster(view, health, host):
         return Finding(
-            5,
+            Code.HOST_NOT_IN_CLUSTER,
             f"left-{host.name}",
             Severity.ADVICE,
             f"{host.name} is not in the cluster.",
@@ -133,7 +134,7 @@ def _unreachable(view: ClusterView, health: ClusterHealth, host: HostView) -> Fi
     causes = tuple(map(member_key, here)) or ("voters",)
     by_api = () if host.reach is Reach.SSH else ("api",)  # while the API is down, that is the trouble
     return Finding(
-        3,
+        Code.HOST_UNREACHABLE,
         f"host-{host.name}",
         Severity.CRITICAL if problem.fault in KEY_FAULTS else Severity.WARNING,
         f"{host.name}: not reachable {host.reach.by} ({problem.fault}).",
@@ -166,7 +167,7 @@ def _disks(
         if data and disk.full:
             inodes = ", no inode left" if disk.inodes_free == 0 else ""
             yield Finding(
-                2,
+                Code.DISK_FULL,
                 key,
                 Severity.CRITICAL,
                 f"{host.name}: the etcd disk is full ({text.size(disk.free)} free{inodes}).",
@@ -178,7 +179,7 @@ def _disks(
         elif room is not None and room.tight:
             holds = "the etcd" if data else "the backup"
             yield Finding(
-                3,
+                Code.DISK_LOW,
                 key,
                 Severity.WARNING,
                 f"{host.name}: {holds} disk has {text.size(disk.free)} of {text.size(disk.total)} free.",
@@ -190,7 +191,7 @@ def _disks(
         elif room is not None and room.full_in is not None:
             rate, seen = text.size(int(room.growth.rate * 3600)), text.age(room.growth.seconds)
             yield Finding(
-                3,
+                Code.DISK_FILLS,
                 key,
                 Severity.WARNING,
                 f"{host.name}: the etcd disk will be full in {text.age(room.full_in)}.",
@@ -209,7 +210,7 @@ def _clock(
         told = f"{abs(off):.0f} s" if abs(off) < EXACTLY else text.age(abs(off))
         if ours_is_off(view, off):
             yield Finding(  # the same for all hosts, so only one remains
-                4,
+                Code.LOCAL_CLOCK_OFF,
                 "clock-here",
                 Severity.WARNING,
                 f"This machine's clock is {told} {'behind' if off > 0 else 'ahead'}.",
@@ -218,7 +219,7 @@ def _clock(
             )
             return
         yield Finding(
-            4,
+            Code.CLOCK_OFF,
             f"clock-{host.name}",
             Severity.WARNING,
             f"{host.name}: clock is {told} {'ahead' if off > 0 else 'behind'}.",
@@ -232,7 +233,7 @@ def _clock(
             f"has had no time server for {text.age(source.silent)}" if source.server else "has no time server"
         )
         yield Finding(
-            4,
+            Code.NO_TIME_SERVER,
             f"clock-{host.name}",
             Severity.WARNING,
             f"{host.name}: clock {has}.",
@@ -290,7 +291,7 @@ def _expiry(
     diagnose = f"enter: diagnose {members[0].label}." if members else ""
     check = "Check the operator: oc describe clusteroperator etcd"
     return Finding(
-        2 if expired else 4,
+        Code.CERTIFICATE_EXPIRED if expired else Code.CERTIFICATE_EXPIRES,
         f"certificate-{host.name}-{names[0]}",
         Severity.CRITICAL if expired else Severity.WARNING,
         f"{host.name}: {sentence}",

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from etcdtui.model.cluster.etcd_versions import parse
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.text import clean, listed
@@ -30,7 +31,7 @@ def leftovers(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         rest = [f"{len(paths) - SHOWN} more"] if len(paths) > SHOWN else []
         by_hand = shlex.join(("sudo", "rm", "-r", "--", *paths[:SHOWN]))
         yield Finding(
-            5,
+            Code.LEFTOVER_DATA,
             f"leftovers-{host.name}",
             Severity.WARNING,
             f"{host.name}: old data in etcd's folder would break a restore.",

@@ -8,6 +8,7 @@ from etcdtui import text
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.lock import QUIET, STALE, Lock
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.write_keys import WriteKey
 
@@ -23,7 +24,7 @@ def locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         if host.link.problem is not None:
             ago = text.age(host.facts.age(view.now))
             yield Finding(
-                5,
+                Code.LOCK_UNCONFIRMED,
                 f"lock-{host.name}-{held.run}",
                 Severity.ADVICE,
                 f"{name} had a lock when it was last reached, {ago} ago.",
@@ -39,7 +40,7 @@ def locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     for run, (lock, names) in seen.items():
         left = lock.stale or bool(lock.over)
         yield Finding(
-            3 if left else 5,
+            Code.LOCK_LEFT if left else Code.LOCK_HELD,
             f"lock-{run}",
             Severity.WARNING if left else Severity.ADVICE,
             _headline(lock),

@@ -9,6 +9,7 @@ from etcdtui.model.cluster.etcd_versions import landmines
 from etcdtui.model.cluster.health import ClusterHealth, Level, MemberHealth, MemberState
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Rule, Severity, member_key, only_leaderless
 from etcdtui.model.problems import Fault
 from etcdtui.model.write_keys import WriteKey
@@ -26,7 +27,7 @@ def failed(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         lasted = row.lasted(view.now)
         reason = row.problem.message if row.problem else ""
         yield Finding(
-            2,
+            Code.MEMBER_FAILED,
             member_key(row.member),
             Severity.CRITICAL if row.state is not MemberState.UNSTARTED else Severity.WARNING,
             _duplicate(view, health, row) or f"{row.member.label}: {_trouble(row, view.now)}",
@@ -104,7 +105,7 @@ def alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     kinds = {kind for row in health.members if row.current and row.status for kind in row.status.alarms}
     if "NOSPACE" in kinds:
         yield Finding(
-            2,
+            Code.ALARM_NOSPACE,
             "alarm-nospace",
             Severity.CRITICAL,
             "Alarm NOSPACE: the database is full, etcd accepts no writes.",
@@ -118,7 +119,7 @@ def alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         corrupt = {one for row in health.members if row.status for one in row.status.corrupt_members}
         named = [row.member.label for row in health.members if row.member.id in corrupt]
         yield Finding(
-            2,
+            Code.ALARM_CORRUPT,
             "alarm-corrupt",
             Severity.CRITICAL,
             "Alarm CORRUPT: members hold different data.",
@@ -131,7 +132,7 @@ def alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         others = [e for e in errors if not any(word in e for word in ("NOSPACE", "CORRUPT", "no leader"))]
         if others:
             yield Finding(
-                3,
+                Code.MEMBER_ERROR,
                 f"error-{row.member.hex_id}",
                 Severity.WARNING,
                 f"{row.member.label} reports: {text.clean(others[0])}",
@@ -148,7 +149,7 @@ def learners(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         if row.member.learner and row.member.started:
             behind = f"It is {text.grouped(row.lag)} entries behind." if row.lag is not None else ""
             yield Finding(
-                3,
+                Code.LEARNER,
                 f"learner-{row.member.hex_id}",
                 Severity.WARNING,
                 f"{row.member.label} is a learner and does not vote yet.",
@@ -171,7 +172,7 @@ def versions(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             f"{version}: {text.listed(names)}" for version, names in sorted(by_version.items())
         )
         yield Finding(
-            4,
+            Code.VERSIONS_DIFFER,
             "versions",
             Severity.WARNING,
             "Members run different versions of etcd.",
@@ -194,7 +195,7 @@ def known_defects(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
         evidence = [f"{'; '.join(defects)}."] if defects else []
         evidence += ["etcd is updated with OpenShift."] if operated else []
         yield Finding(
-            6,
+            Code.ETCD_DEFECT,
             f"defect-{version}",
             Severity.ADVICE,
             f"etcd {text.clean(version, 20)}: {worst.summary}.",
@@ -212,7 +213,7 @@ def clusters_disagree(view: ClusterView, health: ClusterHealth) -> Iterator[Find
     if len(ids) > 1:
         members_by_id = "; ".join(f"{cid:x}: {text.listed(names)}" for cid, names in ids.items())
         yield Finding(
-            2,
+            Code.CLUSTER_IDS_DIFFER,
             "cluster-ids",
             Severity.CRITICAL,
             "Members belong to different clusters.",
@@ -223,7 +224,7 @@ def clusters_disagree(view: ClusterView, health: ClusterHealth) -> Iterator[Find
     leaders.discard(0)
     if len(leaders) > 1:
         yield Finding(
-            3,
+            Code.LEADERS_DIFFER,
             "leaders",
             Severity.WARNING,
             "Members report different leaders.",

@@ -16,6 +16,7 @@ from etcdtui.model.cluster.latency import (
     FSYNC_ALERT,
 )
 from etcdtui.model.cluster.view import FRESH_METRICS, ClusterView
+from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.members import DiskMetrics
 from etcdtui.model.write_keys import WriteKey
@@ -38,7 +39,7 @@ def slow_reads(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         if row.state is MemberState.SLOW:
             median = text.milliseconds(row.endpoint.serializable.percentile(0.5))
             yield Finding(
-                3,
+                Code.MEMBER_SLOW,
                 f"slow-{row.member.hex_id}",
                 Severity.WARNING,
                 f"{name} is slow: a local read takes {median} ms.",
@@ -52,7 +53,7 @@ def slow_reads(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             leader = health.leader.member.label if health.leader else "the leader"
             median = text.milliseconds(row.endpoint.linearizable.percentile(0.5))
             yield Finding(
-                4,
+                Code.QUORUM_SLOW,
                 f"quorum-slow-{row.member.hex_id}",
                 Severity.ADVICE,
                 f"{name}: reads through the quorum take {median} ms.",
@@ -94,7 +95,7 @@ def slow_disks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             worst, most = max(advised, key=lambda one: one[1])
             where = slow if len(advised) == 1 else f"{len(advised)} members, up to {text.milliseconds(most)}"
             yield Finding(
-                5,
+                Code.DISK_LATENCY,
                 scale.key,
                 Severity.ADVICE,
                 f"{scale.name[0].upper()}{scale.name[1:]} p99 above {scale.advice * 1000:.0f} ms: {where}.",
@@ -127,7 +128,7 @@ def _alarm(slow: Sequence[tuple[MemberHealth, DiskMetrics]], *, shared: bool) ->
         evidence = f"{each}. {window}{' Check the storage that they share.' if shared else ''}"
         step = f"enter: diagnose {name}, the slowest. Remove no member."
     return Finding(
-        3,
+        Code.DISK_SLOW,
         SLOW_DISK,
         Severity.WARNING,
         sentence,
@@ -161,7 +162,7 @@ def slow_peers(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         name = row.member.label
         if rtt is not None and rtt > RTT_ALERT:
             yield Finding(
-                3,
+                Code.NETWORK_SLOW,
                 f"rtt-{row.member.hex_id}",
                 Severity.WARNING,
                 f"{name}: slow network, peer round trip p99 {text.milliseconds(rtt)} ms.",
@@ -171,7 +172,7 @@ def slow_peers(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             )
         if row.lag is not None and row.lag > LAG_ENTRIES:
             yield Finding(
-                3,
+                Code.MEMBER_LAGS,
                 f"lag-{row.member.hex_id}",
                 Severity.WARNING,
                 f"{name} is {text.grouped(row.lag)} entries behind the leader.",
@@ -192,7 +193,7 @@ def sizes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         if quota and size / quota > QUOTA_WARNING:
             critical = size / quota > QUOTA_CRITICAL
             yield Finding(
-                2 if critical else 3,
+                Code.QUOTA_CRITICAL if critical else Code.QUOTA_LOW,
                 f"quota-{row.member.hex_id}",
                 Severity.CRITICAL if critical else Severity.WARNING,
                 f"{name}: database at {size / quota:.0%} of its quota "
@@ -205,7 +206,7 @@ def sizes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             )
         elif size > FRAGMENTED_BYTES and used and used / size < FRAGMENTED_SHARE:
             yield Finding(
-                5,
+                Code.FRAGMENTED,
                 f"fragmented-{row.member.hex_id}",
                 Severity.ADVICE,
                 f"{name}: {text.size(size - used)} of the {text.size(size)} database are free pages.",
@@ -225,7 +226,7 @@ def grows(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     known = growth(view, largest, quota)
     if known.days_left is not None and known.days_left < SOON:
         yield Finding(
-            3,
+            Code.DATABASE_GROWS,
             "growth",
             Severity.WARNING,
             f"The database grows {text.size(known.per_day)} a day: quota reached in {known.days_left:.0f} d.",

@@ -11,6 +11,7 @@ from etcdtui.model.cluster.operator_status import difference_to_etcd
 from etcdtui.model.cluster.platform import OPERATORS, ApiFacts, OperatorWord
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
+from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import NO_NETWORK, Finding, Rule, Severity, failed_members, member_key
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.write_keys import WriteKey
@@ -26,7 +27,7 @@ def api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         since = f" For {text.age(view.now - view.api.since)}." if view.api.since is not None else ""
         silent = problem.fault in _SILENT
         yield Finding(
-            3,
+            Code.API_UNAVAILABLE,
             "api",
             Severity.WARNING,
             "The Kubernetes API is not responding." if silent else _refusal(problem),
@@ -36,7 +37,7 @@ def api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         )
     if facts is not None and not facts.authenticated:
         yield Finding(
-            3,
+            Code.API_UNAUTHENTICATED,
             "api-unauthenticated",
             Severity.WARNING,
             "The Kubernetes API is not authenticated: its answers could be forged.",
@@ -54,7 +55,7 @@ def operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         name = text.clean(operator.name)
         if operator.degraded or not operator.available:
             yield Finding(
-                4,
+                Code.OPERATOR_DEGRADED,
                 f"operator-{operator.name}",
                 Severity.WARNING,
                 f"Operator {name} is {'degraded' if operator.degraded else 'not available'}.",
@@ -65,7 +66,7 @@ def operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             )
         elif operator.progressing:
             yield Finding(
-                5,
+                Code.OPERATOR_PROGRESSING,
                 f"rolling-{operator.name}",
                 Severity.ADVICE,
                 f"Operator {name} is rolling out.",
@@ -76,7 +77,7 @@ def operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             )
     if facts.guard_off:
         yield Finding(
-            4,
+            Code.QUORUM_GUARD_OFF,
             "guard",
             Severity.WARNING,
             "The etcd quorum guard is off. A rollout can break quorum.",
@@ -87,7 +88,7 @@ def operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     if facts.word and health.source == "etcd":
         yield from _operator_disagrees(view, health, facts.word)
     for missing in facts.missing:
-        yield Finding(6, f"api-{missing}", Severity.ADVICE, text.clean(missing))
+        yield Finding(Code.API_INCOMPLETE, f"api-{missing}", Severity.ADVICE, text.clean(missing))
 
 
 def _behind_operator(facts: ApiFacts, health: ClusterHealth, name: str) -> tuple[str, ...]:
@@ -112,7 +113,7 @@ def _operator_disagrees(view: ClusterView, health: ClusterHealth, word: Operator
     if health.level is Level.UNKNOWN:
         itself = "It looks through the API alone, and without a quorum its status stays as it was."
     yield Finding(
-        4,
+        Code.OPERATOR_DISAGREES,
         "operator-disagrees",
         Severity.ADVICE,
         f"The etcd operator reports {word.available} of {word.members} members available.",
@@ -137,7 +138,7 @@ def nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         if lacking:
             told.append(f"Nodes without a member: {text.listed(list(map(text.clean, lacking)))}.")
         yield Finding(
-            4,
+            Code.NODES_DIFFER,
             "nodes",
             Severity.WARNING,
             "Member list and control plane nodes do not match.",
@@ -149,7 +150,7 @@ def nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         if not node.ready:
             member = members.get(node.name)
             yield Finding(
-                3,
+                Code.NODE_NOT_READY,
                 f"node-{node.name}",
                 Severity.WARNING,
                 f"Node {text.clean(node.name)} is not Ready.",
@@ -161,7 +162,7 @@ def nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             )
         elif node.disk_pressure:
             yield Finding(
-                3,
+                Code.NODE_DISK_PRESSURE,
                 f"pressure-{node.name}",
                 Severity.WARNING,
                 f"Node {text.clean(node.name)} has disk pressure: its kubelet evicts pods.",
@@ -171,7 +172,7 @@ def nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             )
     for one in leaving(facts):
         yield Finding(
-            5,
+            Code.NODE_LEAVING,
             f"leaving-{one.node}",
             Severity.ADVICE,
             one.reason,
@@ -183,7 +184,7 @@ def nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         if pod.waiting:
             member = members.get(pod.node)
             yield Finding(
-                3,
+                Code.POD_WAITING,
                 f"pod-{pod.name}",
                 Severity.WARNING,
                 f"Pod {text.clean(pod.name)}: {text.clean(pod.waiting)}, "
@@ -221,7 +222,7 @@ def certificate_requests(view: ClusterView, health: ClusterHealth) -> Iterator[F
     facts = view.api.current(view.now, FRESH_API)
     if facts is not None and facts.pending_csrs:
         yield Finding(
-            2,
+            Code.CSRS_PENDING,
             "csrs",
             Severity.WARNING,
             f"{text.counted(facts.pending_csrs, 'certificate request')} pending.",

@@ -8,6 +8,7 @@ from etcdtui import text
 from etcdtui.model.cluster.health import ClusterHealth, Level, MemberHealth, MemberState, advise_access
 from etcdtui.model.cluster.topology import keeper
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import (
     NO_HOST,
     NO_NETWORK,
@@ -26,7 +27,7 @@ def quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     if health.level is Level.NO_QUORUM:
         first = startable(health)
         yield Finding(
-            0,
+            Code.QUORUM_LOST,
             "quorum",
             Severity.CRITICAL,
             "Quorum lost: etcd accepts no writes, the Kubernetes API fails.",
@@ -36,11 +37,16 @@ def quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         )
     elif health.level is Level.UNKNOWN and other is not None and other.hosted:
         yield Finding(
-            0, "unknown", Severity.WARNING, "etcd is not in this cluster.", health.sentence, other.hint
+            Code.HOSTED,
+            "unknown",
+            Severity.WARNING,
+            "etcd is not in this cluster.",
+            health.sentence,
+            other.hint,
         )
     elif health.level is Level.UNKNOWN:
         yield Finding(
-            0,
+            Code.STATE_UNKNOWN,
             "unknown",
             Severity.CRITICAL,
             "The state of etcd is unknown.",
@@ -53,7 +59,7 @@ def quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     elif _at_the_limit(health):
         names = text.listed([row.member.label for row in failed_members(health)])
         yield Finding(
-            1,
+            Code.NO_TOLERANCE,
             "tolerance",
             Severity.WARNING,
             "One more failure loses quorum.",
@@ -123,7 +129,7 @@ def _fewer_members_than_nodes(view: ClusterView, health: ClusterHealth) -> Findi
     members = text.counted(health.quorum.voters, "member")
     step, more = _next_member(view, health)
     return Finding(
-        1,
+        Code.MEMBERS_MISSING,
         "voters",
         Severity.WARNING,
         f"{members} for {health.nodes} control plane nodes: {limit}.",
@@ -170,7 +176,7 @@ def calm(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         tolerated, other = health.quorum.tolerance, keeper(view)
         usual = f"The cluster tolerates {_failures(tolerated) if tolerated else 'no failure'}."
         yield Finding(
-            9,
+            Code.HEALTHY,
             "good",
             Severity.GOOD,
             f"{health.sentence} Leader: {health.leader.member.label}.",

@@ -55,7 +55,7 @@ def test_a_drill_can_be_brought_about_and_told(drill: Drill) -> None:
     assert drill.hands <= HANDS.keys() and (drill.hands or drill.needs)
     assert "restore" not in drill.needs or drill.backup
     hidden = {cause for causes in drill.causes.values() for cause in causes} - {Cause.NOTHING, Cause.SLOW}
-    assert not any(cause.value in drill.story for cause in hidden)
+    assert not any(cause.words in drill.story for cause in hidden)
     lines = [*words.briefing(drill, Path("/tmp/etcdtui-12345678"))]
     assert len(lines) <= 24 and max(map(len, lines)) <= 80
 

@@ -22,6 +22,7 @@ from etcdtui.model.cluster.platform import (
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.findings import all_rules
 from etcdtui.model.findings.all_rules import find, merge_effects
+from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.findings.headline import headline
 from etcdtui.model.members import DiskMetrics, MemberList
@@ -528,9 +529,9 @@ def test_one_trouble_is_one_finding_with_the_cause_first() -> None:
 
 
 def test_an_effect_keeps_its_weight() -> None:
-    mild = Finding(5, "cause", Severity.ADVICE, "Cause.")
-    grave = Finding(1, "effect", Severity.CRITICAL, "Effect.", effect_of=("cause",))
-    alone = Finding(1, "other", Severity.WARNING, "Other.", effect_of=("gone",))
+    mild = Finding(Code.FRAGMENTED, "cause", Severity.ADVICE, "Cause.")
+    grave = Finding(Code.NO_TOLERANCE, "effect", Severity.CRITICAL, "Effect.", effect_of=("cause",))
+    alone = Finding(Code.NO_TOLERANCE, "other", Severity.WARNING, "Other.", effect_of=("gone",))
     first, second = merge_effects([mild, grave, alone])
     assert (first.severity, first.evidence) == (Severity.CRITICAL, "Effect.")
     assert second == alone, "its cause is not there"

@@ -12,6 +12,7 @@ import pytest
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.monitoring.command_log import CommandRecord
 from etcdtui.procedures.engine.procedure import Procedure, Step
@@ -23,9 +24,15 @@ from tests.procedures import FakeWorld, run
 from tests.views import NOW, healthy, member
 
 DOWN = Finding(
-    2, "down", Severity.CRITICAL, "masternode3 is down.", "connection refused", "Look.", "masternode3"
+    Code.MEMBER_FAILED,
+    "down",
+    Severity.CRITICAL,
+    "masternode3 is down.",
+    "connection refused",
+    "Look.",
+    "masternode3",
 )
-SLOW = Finding(3, "slow", Severity.WARNING, "masternode2 is slow.")
+SLOW = Finding(Code.MEMBER_SLOW, "slow", Severity.WARNING, "masternode2 is slow.")
 
 
 @pytest.fixture(autouse=True)

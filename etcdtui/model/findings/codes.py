@@ -1,0 +1,87 @@
+"""Codes of findings. The values are public: they stand in JSON and never change."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+
+class Code(StrEnum):
+    """The kind of a finding. ``rank`` sorts findings of equal severity, 0 first."""
+
+    rank: int
+
+    def __new__(cls, value: str, rank: int = 0) -> Code:
+        code = str.__new__(cls, value)
+        code._value_, code.rank = value, rank
+        return code
+
+    QUORUM_LOST = "quorum-lost", 0
+    HOSTED = "hosted", 0
+    STATE_UNKNOWN = "state-unknown", 0
+    NO_TOLERANCE = "no-tolerance", 1
+    MEMBERS_MISSING = "members-missing", 1
+    HEALTHY = "healthy", 9
+    MEMBER_FAILED = "member-failed", 2
+    ALARM_NOSPACE = "alarm-nospace", 2
+    ALARM_CORRUPT = "alarm-corrupt", 2
+    MEMBER_ERROR = "member-error", 3
+    LEARNER = "learner", 3
+    VERSIONS_DIFFER = "versions-differ", 4
+    ETCD_DEFECT = "etcd-defect", 6
+    CLUSTER_IDS_DIFFER = "cluster-ids-differ", 2
+    LEADERS_DIFFER = "leaders-differ", 3
+    MEMBER_SLOW = "member-slow", 3
+    QUORUM_SLOW = "quorum-slow", 4
+    DISK_LATENCY = "disk-latency", 5
+    DISK_SLOW = "disk-slow", 3
+    NETWORK_SLOW = "network-slow", 3
+    MEMBER_LAGS = "member-lags", 3
+    QUOTA_CRITICAL = "quota-critical", 2
+    QUOTA_LOW = "quota-low", 3
+    FRAGMENTED = "fragmented", 5
+    DATABASE_GROWS = "database-grows", 3
+    API_UNAVAILABLE = "api-unavailable", 3
+    API_UNAUTHENTICATED = "api-unauthenticated", 3
+    OPERATOR_DEGRADED = "operator-degraded", 4
+    OPERATOR_PROGRESSING = "operator-progressing", 5
+    QUORUM_GUARD_OFF = "quorum-guard-off", 4
+    API_INCOMPLETE = "api-incomplete", 6
+    OPERATOR_DISAGREES = "operator-disagrees", 4
+    NODES_DIFFER = "nodes-differ", 4
+    NODE_NOT_READY = "node-not-ready", 3
+    NODE_DISK_PRESSURE = "node-disk-pressure", 3
+    NODE_LEAVING = "node-leaving", 5
+    POD_WAITING = "pod-waiting", 3
+    CSRS_PENDING = "csrs-pending", 2
+    HOST_UNREADABLE = "host-unreadable", 4
+    HOST_LACKS_TOOLS = "host-lacks-tools", 5
+    EXEC_FORBIDDEN = "exec-forbidden", 3
+    NO_HOST_REACHABLE = "no-host-reachable", 0
+    HOST_NOT_IN_CLUSTER = "host-not-in-cluster", 5
+    HOST_UNREACHABLE = "host-unreachable", 3
+    DISK_FULL = "disk-full", 2
+    DISK_LOW = "disk-low", 3
+    DISK_FILLS = "disk-fills", 3
+    LOCAL_CLOCK_OFF = "local-clock-off", 4
+    CLOCK_OFF = "clock-off", 4
+    NO_TIME_SERVER = "no-time-server", 4
+    CERTIFICATE_EXPIRED = "certificate-expired", 2
+    CERTIFICATE_EXPIRES = "certificate-expires", 4
+    LOCK_UNCONFIRMED = "lock-unconfirmed", 5
+    LOCK_LEFT = "lock-left", 3
+    LOCK_HELD = "lock-held", 5
+    LEFTOVER_DATA = "leftover-data", 5
+    BACKUP_INCOMPLETE = "backup-incomplete", 5
+    BACKUP_MISSING = "backup-missing", 4
+    BACKUP_AGE_UNKNOWN = "backup-age-unknown", 4
+    BACKUPS_TOO_MANY = "backups-too-many", 8
+    BACKUP_GOOD = "backup-good", 8
+    BACKUP_OLD = "backup-old", 4
+    BACKUP_NOT_OFF_CLUSTER = "backup-not-off-cluster", 4
+    BACKUP_UNVERIFIED = "backup-unverified", 4
+    BACKUP_ON_CLUSTER = "backup-on-cluster", 8
+    LOCATION_UNLISTED = "location-unlisted", 4
+    UPLOAD_MISSING = "upload-missing", 5
+    MANIFEST_MISMATCH = "manifest-mismatch", 4
+    BACKUP_DIRTY = "backup-dirty", 6
+    INTERNAL_ERROR = "internal-error", 9
