@@ -13,6 +13,7 @@ from etcdtui.text import clean
 from etcdtui.ui.background import in_background
 from etcdtui.ui.commands import CHANGING, COMMANDS, Command
 from etcdtui.ui.members.marks import Marks, marks_document, waiting
+from etcdtui.ui.procedure import requests
 from etcdtui.ui.read_only import HOW
 
 if TYPE_CHECKING:
@@ -91,11 +92,28 @@ class VerbActions(App[None]):
         if not self.cluster.read_only:
             self.control.backup()
 
-    def plan_for_member(self, kind: str, words: str = "") -> None:
-        """Plan a procedure for the named member, by default the one under the cursor."""
-        row = self._member(words)
-        if row is not None:
-            self.control.plan(kind, row.member.id)
+    def action_upload(self) -> None:
+        self.control.plan(requests.upload)
+
+    def action_prune(self) -> None:
+        self.control.plan(requests.prune)
+
+    def action_requests(self) -> None:
+        self.control.plan(requests.approve_csrs)
+
+    def action_defragment(self) -> None:
+        self.control.plan(requests.defragment)
+
+    def action_leftovers(self) -> None:
+        self.control.plan(requests.move_leftovers)
+
+    def action_fix(self, words: str = "") -> None:
+        if row := self._member(words):
+            self.control.plan(partial(requests.repair, row.member.id))
+
+    def action_lead(self, words: str = "") -> None:
+        if row := self._member(words):
+            self.control.plan(partial(requests.lead, row.member.id))
 
     def action_maintenance(self) -> None:
         """Answer at once where no plan is needed to know it.
@@ -111,15 +129,15 @@ class VerbActions(App[None]):
         if refusal is not None:
             self.tell(refusal)
         elif row is not None:
-            self.control.plan("maintenance", row.member.id)
+            self.control.plan(partial(requests.check_maintenance, row.member.id))
 
     def action_bring(self, stamp: str, host: str) -> None:
         """Copy the backup with this stamp from this host."""
-        self.control.plan("bring", stamp, host)
+        self.control.plan(lambda: requests.bring(stamp, host))
 
     def action_fetch(self, stamp: str, store: str) -> None:
         """Download the backup with this stamp from this store."""
-        self.control.plan("fetch", stamp, store)
+        self.control.plan(lambda: requests.fetch(stamp, store))
 
     def action_diagnose(self, words: str = "") -> None:
         """Diagnose the named member, by default the one under the cursor."""
@@ -211,7 +229,7 @@ class VerbActions(App[None]):
             return replace(made, reasons=(*made.reasons, hint)) if hint else made
 
         ids = tuple(mark.member_id for mark in marks)
-        self.control.plan("replace", member_id, ids, then=tell_waiting)
+        self.control.plan(lambda: requests.replace(member_id, ids), then=tell_waiting)
 
     def action_resume(self) -> None:
         if not self.cluster.read_only:
@@ -343,22 +361,3 @@ class VerbActions(App[None]):
         if row is None:
             self.dashboard.members.keep_cursor()
         return row or self.dashboard.members.current
-
-
-def _planning(command: Command) -> Callable[..., None]:
-    """The action method of a command that only plans a procedure."""
-
-    def action(self: VerbActions, words: str = "") -> None:
-        if not self.allows(command):
-            return
-        if command.takes:
-            self.plan_for_member(command.plans, words)
-        else:
-            self.control.plan(command.plans)
-
-    return action
-
-
-for _command in COMMANDS:
-    if _command.plans:
-        setattr(VerbActions, f"action_{_command.action}", _planning(_command))

@@ -20,8 +20,7 @@ class Command:
 
     ``label`` names the key in the footer; without it the key is only in the help. ``of_member``: the key
     works in the member list. ``takes`` is an example argument; a typed one is passed to the action. Commands
-    with ``changes_cluster`` are disabled in read-only mode. ``plans`` is the kind of procedure that the
-    action plans, for a member if the command takes one; other actions are methods in ``actions.py``.
+    with ``changes_cluster`` are disabled in read-only mode.
     """
 
     name: str
@@ -33,7 +32,6 @@ class Command:
     changes_cluster: bool = False
     takes: str = ""
     of_member: bool = False
-    plans: str = ""
 
 
 COMMANDS = (
@@ -43,7 +41,7 @@ COMMANDS = (
     ),
     Command(
         "fix", "fix", "Repair this member in place; shows the plan first", "F", changes_cluster=True,
-        takes="masternode3", of_member=True, plans="repair",
+        takes="masternode3", of_member=True,
     ),
     Command("logs", "logs", "The last log lines of this member", "l", takes="masternode3", of_member=True),
     Command(
@@ -59,7 +57,7 @@ COMMANDS = (
     ),
     Command(
         "lead", "lead", "Make this member the leader; shows the plan first", "L", changes_cluster=True,
-        takes="masternode2", of_member=True, plans="leadership",
+        takes="masternode2", of_member=True,
     ),
     Command("marks", "marks", "The marked members, and whether each can be removed"),
     Command(
@@ -75,23 +73,22 @@ COMMANDS = (
     ),
     Command(
         "upload", "upload", "Upload the last verified backup to stores that lack it", "u", "Upload",
-        aliases=("u",), changes_cluster=True, plans="upload",
+        aliases=("u",), changes_cluster=True,
     ),
     Command(
         "requests", "requests", "Review and approve certificate requests of nodes", aliases=("csr", "csrs"),
-        changes_cluster=True, plans="requests",
+        changes_cluster=True,
     ),
     Command(
         "defrag", "defragment", "Defragment the members; shows the plan first", aliases=("defragment",),
-        changes_cluster=True, plans="defragment",
+        changes_cluster=True,
     ),
     Command(
         "leftovers", "leftovers", "Move old data out of etcd's folder; shows the plan first",
-        changes_cluster=True, plans="leftovers",
+        changes_cluster=True,
     ),
     Command(
         "prune", "prune", "Delete old backups by the rules; shows them first", changes_cluster=True,
-        plans="prune",
     ),
     Command("putback", "put_back", "Undo a restore; shows the plan first", changes_cluster=True),
     Command("resume", "resume", "Continue or abandon what was interrupted", changes_cluster=True),

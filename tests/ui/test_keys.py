@@ -19,10 +19,9 @@ from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.readings import Reading
 from etcdtui.procedures.backup.upload_plan import UploadRequest
 from etcdtui.procedures.member.maintenance import MaintenanceRequest
-from etcdtui.procedures.registry import request_of
 from etcdtui.ui.app import EtcdTui
 from etcdtui.ui.bindings import DASHBOARD, shown
-from etcdtui.ui.commands import COMMANDS, find_name, unknown
+from etcdtui.ui.commands import find_name, unknown
 from etcdtui.ui.widgets.footer import KeyLine
 
 
@@ -410,10 +409,24 @@ async def test_findings_come_and_go_while_another_pane_covers_them() -> None:
         assert findings.cursor == 0
 
 
-def test_each_command_that_plans_gives_its_request_what_it_takes() -> None:
-    for command in COMMANDS:
-        if command.plans:
-            assert callable(request_of(command.plans, *((0xA1,) if command.takes else ())).plan)
+@pytest.mark.parametrize(
+    ("line", "asked"),
+    [
+        ("upload", "UploadRequest"),
+        ("prune", "PruneRequest"),
+        ("requests", "CsrRequest"),
+        ("defrag", "DefragmentRequest"),
+        ("leftovers", "LeftoversRequest"),
+        ("fix", "RepairRequest"),
+        ("lead", "LeadershipRequest"),
+    ],
+)
+async def test_a_command_plans_its_request_unless_read_only(line: str, asked: str) -> None:
+    for read_only, expected in ((False, [asked]), (True, [])):
+        async with driven(cluster=fakes.FakeCluster(fakes.healthy(), read_only=read_only)) as it:
+            await it.press("colon", *line, "enter")
+            await it.until(lambda: it.screen_name in ("ProcedureScreen", "Notice"))
+            assert [type(request).__name__ for request in it.procedures.asked] == expected
 
 
 async def test_maintenance_is_asked_about_the_member_under_the_cursor() -> None:

@@ -100,7 +100,7 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
             self._examine()
 
     def action_fix(self) -> None:
-        cast("VerbActions", self.app).plan_for_member("repair", f"{self.member_id:x}")
+        cast("VerbActions", self.app).action_fix(f"{self.member_id:x}")
 
     def action_replace(self) -> None:
         cast("VerbActions", self.app).replace_member(self.member_id)

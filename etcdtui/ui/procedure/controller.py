@@ -14,11 +14,13 @@ from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.ui.background import in_background
 from etcdtui.ui.messages import ProcedureMoved
 from etcdtui.ui.ports import EngineHandle, Interrupted, ProcedurePort
+from etcdtui.ui.procedure import requests
 from etcdtui.ui.procedure.run_state import ShownRun
 from etcdtui.ui.rendering.styled_text import Line, Role
 
 if TYPE_CHECKING:
     from etcdtui.model.findings.finding import Finding
+    from etcdtui.procedures.planning import PlanRequest
     from etcdtui.ui.app import EtcdTui
     from etcdtui.ui.procedure.screen import ProcedureScreen
 
@@ -72,22 +74,14 @@ class Control:
     def backup(self) -> None:
         """Show the running procedure, or plan a backup."""
         if not self.reopen():
-            self.plan("backup")
+            self.plan(requests.backup)
 
     def plan(
-        self, kind: str, *arguments: object, then: Callable[[Procedure], Procedure] = lambda made: made
+        self, request: Callable[[], PlanRequest], then: Callable[[Procedure], Procedure] = lambda made: made
     ) -> None:
-        """Plan a procedure of this kind and show it; a running one takes precedence.
-
-        ``arguments`` are those of its request; ``then`` may change the plan, in another thread.
-        """
-
-        def make() -> Procedure:
-            from etcdtui.procedures.registry import request_of
-
-            return then(self.procedures.plan(request_of(kind, *arguments)))
-
-        self._plan(make, "plan")
+        """Plan a procedure and show it; a running one takes precedence. Both functions are called in
+        another thread; ``then`` may change the plan."""
+        self._plan(lambda: then(self.procedures.plan(request())), "plan")
 
     def _plan(
         self, plan: Callable[[], Procedure], name: str, *, past: Sequence[StepChanged] | None = None

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from etcdtui.model.cluster.view import FRESH_API
 from etcdtui.monitoring.readiness import begun
 from etcdtui.ui.background import in_background
+from etcdtui.ui.procedure import requests
 
 if TYPE_CHECKING:
     from etcdtui.procedures.replace.guard_debt import GuardReminder
@@ -73,7 +74,7 @@ class GuardReminders:
 
         def chosen(choice: str | None) -> None:
             if choice == "pay":
-                self.app.control.plan("debt", debt)
+                self.app.control.plan(lambda: requests.turn_guard_on(debt))
             else:
                 self.app.notify(":debts asks again.", timeout=4, markup=False)
 

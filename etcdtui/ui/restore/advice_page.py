@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import ClassVar
 
 from textual.app import ComposeResult
@@ -16,6 +17,7 @@ from etcdtui.procedures.restore.text import advice_lines
 from etcdtui.ui import bindings as keys
 from etcdtui.ui.background import in_background
 from etcdtui.ui.messages import MemberChosen
+from etcdtui.ui.procedure import requests
 from etcdtui.ui.restore.base_page import Found, RestorePage
 from etcdtui.ui.restore.text import advice, copied, looking
 from etcdtui.ui.widgets.background_task import EVERY
@@ -89,7 +91,7 @@ class RestoreScreen(RestorePage):
     def action_replace(self) -> None:
         way = self._way(AlternativeKind.REPLACE)
         if way is not None and way.member_id is not None:
-            self.etcdtui.control.plan("replace", way.member_id, (way.member_id,))
+            self.etcdtui.control.plan(partial(requests.replace, way.member_id, (way.member_id,)))
 
     def action_start(self) -> None:
         """Open the member's diagnosis, which says why it is stopped, and what to do."""
@@ -100,7 +102,7 @@ class RestoreScreen(RestorePage):
     def action_quorum(self) -> None:
         """Plan a restore from one member's data, without a backup."""
         if self._way(AlternativeKind.QUORUM) is not None:
-            self.plan("quorum-restore")
+            self.plan(requests.restore_quorum)
 
     def action_copy(self) -> None:
         if self.found is not None:

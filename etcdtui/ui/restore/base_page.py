@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, ClassVar, cast
 
@@ -15,6 +16,8 @@ from etcdtui.ui.restore.text import trail, trouble
 from etcdtui.ui.widgets.bar import Bar
 
 if TYPE_CHECKING:
+    from etcdtui.procedures.planning import PlanRequest
+    from etcdtui.procedures.restore.survey import Survey
     from etcdtui.ui.app import EtcdTui
 
 
@@ -64,8 +67,8 @@ class RestorePage(Screen[None]):
         if self.planned is not None and run is not None and run.procedure is self.planned and run.started:
             self.call_later(self.etcdtui.action_home)
 
-    def plan(self, kind: str, *arguments: object) -> None:
-        """Plan a restore of this kind from the survey and show it, unless the survey is too old."""
+    def plan(self, request: Callable[[Survey], PlanRequest]) -> None:
+        """Plan a restore from the survey and show it, unless the survey is too old."""
         found, since = self.found, self.since
         if found is None or since is None:
             return
@@ -78,7 +81,7 @@ class RestorePage(Screen[None]):
             self.planned = made
             return made
 
-        self.etcdtui.control.plan(kind, found.offer.looked, *arguments, then=planned)
+        self.etcdtui.control.plan(lambda: request(found.offer.looked), then=planned)
 
     def refuse(self, error: EtcdTuiError) -> None:
         """Show the refusal on the page, so that the user can choose differently."""

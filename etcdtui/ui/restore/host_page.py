@@ -17,6 +17,7 @@ from etcdtui.text import clean
 from etcdtui.ui import bindings as keys
 from etcdtui.ui.background import in_background
 from etcdtui.ui.backups.symbols import when
+from etcdtui.ui.procedure import requests
 from etcdtui.ui.rendering.styled_text import Role, plain, wrap
 from etcdtui.ui.restore.base_page import Found, RestorePage
 from etcdtui.ui.restore.text import copied, host_paragraphs
@@ -69,7 +70,7 @@ class RestoreHostScreen(RestorePage):
         if one.refusal:
             self._refuse(one)
         else:
-            self.plan("restore", self.chosen.backup.stamp, one.name)
+            self.plan(lambda looked: requests.restore(looked, self.chosen.backup.stamp, one.name))
 
     def action_export(self) -> None:
         """Save the whole plan with every step to a file that only its owner can read."""
@@ -82,10 +83,8 @@ class RestoreHostScreen(RestorePage):
         stamp, name = self.chosen.backup.stamp, host.name
 
         def write() -> Path:
-            from etcdtui.procedures.restore.plan import RestoreRequest
-
             offer = found.offer
-            made = procedures.plan(RestoreRequest(offer.looked, stamp, name))
+            made = procedures.plan(requests.restore(offer.looked, stamp, name))
             at = time.strftime("%Y-%m-%d %H:%M", time.localtime(offer.looked.view.now))
             head = f"{clean(made.cluster, 100)}: plan of a restore, by what was known at {at}."
             text = f"{head}\n\n{copied(whole(made, offer.advice))}\n"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from etcdtui.ui.background import in_background
+from etcdtui.ui.procedure import requests
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -66,12 +67,12 @@ class RestoreActions:
             return
         wanted = run.id
         if not unfinished:
-            self.app.control.plan("restore-undone", wanted)
+            self.app.control.plan(lambda: requests.undo(wanted, abandon=False))
             return
 
         def chosen(choice: str | None) -> None:
             if choice == "put-back":
-                self.app.control.plan("restore-undone", wanted, True)
+                self.app.control.plan(lambda: requests.undo(wanted, abandon=True))
 
         question = AskScreen(
             f"“{run.title}” is not finished.",
