@@ -1,43 +1,30 @@
-"""Download of files from a host: streamed, hashed in transit, resumable, verified by digest."""
+"""A host as the source of a download."""
 
 from __future__ import annotations
 
 import contextlib
 import re
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
 from etcdtui.errors import (
-    Cancelled,
     CommandFailed,
     Dropped,
+    EtcdTuiError,
     NotAllowed,
     SudoRefused,
     TimedOut,
     UnexpectedOutput,
     Unreachable,
 )
-from etcdtui.local_files import (
-    BLOCK,
-    Cancel,
-    Landing,
-    LocalFault,
-    Meter,
-    Progress,
-    landed,
-    own_folder,
-    room_for,
-    sha256_of,
-    taken,
-)
-from etcdtui.remote.digests import RunningDigest
-from etcdtui.remote.runner import Runner, Stream
+from etcdtui.local_files import BLOCK, Cancel, Progress, own_folder, room_for
+from etcdtui.refusals import Refusal
+from etcdtui.remote.runner import Runner
 from etcdtui.shell import script
-from etcdtui.text import age, clean
-from etcdtui.text import size as bytes_text
+from etcdtui.stores.pipeline import Blocks, Download
+from etcdtui.text import age, clean, size
 
 PAUSES = (0.5, 1.0, 2.0, 4.0, 8.0, 15.0)
 """Seconds before each retry after a drop; starts over whenever bytes have arrived."""
@@ -88,13 +75,6 @@ class Source:
         return self.path.rpartition("/")[2]
 
 
-T = TypeVar("T")
-
-
-class _Short(Exception):
-    """The stream ended early without an error."""
-
-
 def fetch(
     runner: Runner,
     sources: Sequence[Source],
@@ -108,22 +88,20 @@ def fetch(
     """Download all files of a set into ``folder`` (0700; files 0600), or none: they are renamed once the last
     is verified. After a crash between two renames, call it again.
 
-    Resumes from ``.part`` files and retries after a dropped connection, until ``patience`` seconds pass
-    without a byte. Raises NotAllowed (changed on the host, a different file here, another etcdtui is
-    downloading it), LocalFault (disk), Cancelled, Unreachable and its subclasses, CommandFailed, SudoRefused,
-    UnexpectedOutput. The ``.part`` file stays after each of these, unless its content was wrong.
+    Retries after a dropped connection, until ``patience`` seconds pass without a byte. Raises as
+    ``Download.run``; from the host Unreachable, CommandFailed, SudoRefused, UnexpectedOutput.
     """
     own_folder(folder)
     room_for(folder, sum(_missing(source, folder) for source in sources))
+    downloads = [
+        Download(_HostFile(runner, sudo, source, patience), folder / source.name, progress, cancelled)
+        for source in sources
+    ]
     with contextlib.ExitStack() as stack:
-        came: list[tuple[Fetched, Landing | None]] = []
-        for source in sources:
-            download = _FileDownload(runner, source, folder / source.name, tuple(sudo), cancelled, patience)
-            came.append(download.run(stack, Meter(source.name, source.size, progress)))
-        for _, landing in came:
-            if landing:
-                landing.settle()
-    return tuple(fetched for fetched, _ in came)
+        files = [download.run(stack) for download in downloads]
+        for download in downloads:
+            download.settle()
+    return tuple(Fetched(folder / file.name, file.size, file.sha256) for file in files)
 
 
 def host_digest(runner: Runner, sudo: Sequence[str], path: str) -> str:
@@ -142,176 +120,85 @@ def _missing(source: Source, folder: Path) -> int:
     return source.size
 
 
-@dataclass(slots=True)
-class _FileDownload:
-    """The download of one file."""
+class _HostFile:
+    """Implements ``pipeline.Source``."""
 
-    runner: Runner
-    source: Source
-    target: Path
-    sudo: tuple[str, ...]
-    cancelled: Cancel | None
-    patience: float
-    failures: int = 0  # since the last byte
-    failing_since: float = 0.0  # monotonic time of the first of them
+    step = BLOCK  # dd skips whole blocks
 
-    def run(self, stack: contextlib.ExitStack, meter: Meter) -> tuple[Fetched, Landing | None]:
-        """Download into ``.part``, sync and verify; the Landing is None if the file is complete already."""
-        seen = self._patiently(self._look, meter, 0)
-        if landed(self.target):
-            return self._already_here(meter), None
-        landing = stack.enter_context(Landing(self.target))
-        resumed = landing.length >= BLOCK
-        while True:
-            try:
-                room_for(self.target.parent, max(0, self.source.size - landing.length))
-                received, expected = self._flow(landing, meter)
-                landing.sync()
-            except LocalFault as exc:
-                if not exc.full:
-                    raise
-                raise LocalFault(exc.message, f"{exc.hint} {self._kept(landing)}", full=True) from exc
-            except Cancelled as exc:
-                raise Cancelled(
-                    f"Fetching {self.source.name} from {self.runner.host} was stopped.", self._kept(landing)
-                ) from exc
-            if self._patiently(self._look, meter, landing.length, landing) != seen:
-                landing.discard()
-                raise self._changed("changed while it was being fetched")
-            expected = (
-                self.source.sha256 or expected or self._patiently(self._sum, meter, landing.length, landing)
-            )
-            if received == expected:
-                return Fetched(self.target, self.source.size, received), landing
-            if not resumed:
-                landing.discard()
-                raise UnexpectedOutput(
-                    f"{self.source.path} of {self.runner.host} did not arrive as it is: its SHA-256 is "
-                    f"{expected[:16]}… there and {received[:16]}… here. What came was thrown away.",
-                    "Fetch it again; if this repeats, check the memory and the disk of both machines.",
-                )
-            # The resumed ``.part`` was not the beginning of this file: start over.
-            resumed = False
-            landing.take_up(0)
+    def __init__(self, runner: Runner, sudo: Sequence[str], source: Source, patience: float) -> None:
+        self._runner, self._sudo, self._path, self._patience = runner, sudo, source.path, patience
+        self.place, self.name, self.size, self.sha256 = runner.host, source.name, source.size, source.sha256
+        self._version = self._digest = ""
 
-    def _already_here(self, meter: Meter) -> Fetched:
-        meter.at(0, "reading what is here already")
-        here = sha256_of(self.target, self.cancelled)
-        there = self.source.sha256 or self._patiently(self._sum, meter, 0)
-        if here != there:
-            raise taken(self.target)
-        return Fetched(self.target, self.source.size, here)
-
-    def _flow(self, landing: Landing, meter: Meter) -> tuple[str, str | None]:
-        """Receive all bytes; returns the computed digest and the one stated by the file or the host."""
-        size = self.source.size
-
-        def once() -> tuple[str, str | None]:
-            # Whole blocks only, because dd skips blocks: a partial last one is downloaded again.
-            start = min(landing.length, size) // BLOCK * BLOCK
-            with RunningDigest(landing.take_up(start, self.cancelled), start, size) as sums:
-                reported = self._stream(landing, sums, meter)
-                made = sums.hexdigest()
-                return made, made if sums.sealed else reported
-
-        return self._patiently(once, meter, landing.length, landing)
-
-    def _stream(self, landing: Landing, sums: RunningDigest, meter: Meter) -> str | None:
+    def read(self, begin: int) -> Blocks:
+        if not self._version:
+            self._look()
         # A snapshot contains its digest: the host computes one only if that does not match.
-        want = "no" if self.source.sha256 or self.source.name.endswith(".db") else "sum"
-        words = ("send-file", self.source.path, str(landing.length // BLOCK), want)
-        size = self.source.size
-        stream = self.runner.stream((*self.sudo, "sh", "-c", _SEND, *words), timeout=_START, bulk=True)
-        try:
-            meter.at(landing.length)
-            while block := self._next(stream, _SUM if want == "sum" and landing.length == size else _STALL):
-                if landing.length + len(block) > size:
-                    raise self._changed("grew while it was being fetched")
-                sums.update(block)
-                landing.write(block)
-                self.failures = 0
-                meter.at(landing.length)
+        want = "no" if self.sha256 or self.name.endswith(".db") else "sum"
+        words = ("send-file", self._path, str(begin // BLOCK), want)
+        stream = self._runner.stream((*self._sudo, "sh", "-c", _SEND, *words), timeout=_START, bulk=True)
+        offset, heard = begin, time.monotonic()
+        with contextlib.closing(stream):
+            yield offset, b""
+            while True:
+                try:
+                    block = stream.receive(_SLICE)
+                except TimedOut as exc:
+                    # Short waits, to notice a cancellation; only a long silence counts as a timeout.
+                    limit = _SUM if want == "sum" and offset == self.size else _STALL
+                    if time.monotonic() - heard >= limit:
+                        raise TimedOut(f"{self.place} sent nothing for {limit:g} s.", exc.hint) from exc
+                    yield offset, b""
+                    continue
+                if not block:
+                    break
+                if offset + len(block) > self.size:
+                    self._look()
+                yield offset, block
+                offset, heard = offset + len(block), time.monotonic()
             stderr = stream.stderr()
-        finally:
-            stream.close()
-        if landing.length < size:
-            if self._look()[0] != size:
-                raise self._changed("changed while it was being fetched")
-            if _reason(stderr):
-                raise _failed(self.runner.host, self.source.path, stderr.decode("utf-8", "replace"))
-            raise _Short
-        digest = _SAID.search(stderr)
-        return digest[1].decode() if digest else None
+        self._look()
+        if offset < self.size and _reason(stderr):
+            raise _failed(self.place, self._path, stderr.decode("utf-8", "replace"))
+        self._digest = said[1].decode() if (said := _SAID.search(stderr)) else ""
 
-    def _next(self, stream: Stream, limit: float) -> bytes:
-        until = time.monotonic() + limit
-        while True:
-            if self.cancelled and self.cancelled.is_set():
-                raise Cancelled("stopped")
-            try:
-                return stream.receive(_SLICE)
-            except TimedOut as exc:
-                # Short waits, to notice a cancellation; only a long silence counts as a timeout.
-                if time.monotonic() >= until:
-                    raise TimedOut(f"{self.runner.host} sent nothing for {limit:g} s.", exc.hint) from exc
+    def ask_digest(self) -> str:
+        return self._digest or host_digest(self._runner, self._sudo, self._path)
 
-    def _look(self) -> tuple[int, str]:
-        """Size and version (mtime and inode) of the file on the host."""
-        done = self.runner.run(
-            (*self.sudo, "sh", "-c", _LOOK, "look-at-file", self.source.path), timeout=_START
+    def choose_pause(self, error: EtcdTuiError, failures: int, silence: float) -> float:
+        if not isinstance(error, Unreachable):
+            raise error
+        if silence >= self._patience:
+            raise Dropped(
+                f"{self.name} could not be fetched from {self.place}: nothing came for {age(silence)}. "
+                f"{error.message}",
+                "Check the way to the host.",
+            ) from error
+        return PAUSES[min(failures, len(PAUSES) - 1)]
+
+    def reject(self, why: str) -> UnexpectedOutput:
+        return UnexpectedOutput(
+            f"{self._path} of {self.place} did not arrive as it is: {why}.",
+            "Fetch it again; if this repeats, check the memory and the disk of both machines.",
         )
-        size, _, version = done.out().strip().partition(" ")
-        if not done.ok or not size.isdigit():
-            raise _failed(self.runner.host, self.source.path, done.err())
-        if int(size) != self.source.size:
-            raise self._changed(f"has {bytes_text(int(size))} now, and {bytes_text(self.source.size)} before")
-        return int(size), version
 
-    def _sum(self) -> str:
-        return host_digest(self.runner, self.sudo, self.source.path)
-
-    def _patiently(self, what: Callable[[], T], meter: Meter, done: int, landing: Landing | None = None) -> T:
-        """Retry ``what`` while the host is unreachable. Raises Dropped when its patience is exhausted."""
-        while True:
-            try:
-                result = what()
-                self.failures = 0
-                return result
-            except (Unreachable, _Short) as exc:
-                if not self.failures:
-                    self.failing_since = time.monotonic()
-                silence = time.monotonic() - self.failing_since
-                done = landing.length if landing else done
-                reason = exc.message if isinstance(exc, Unreachable) else "The host ended the transfer early."
-                if silence >= self.patience:
-                    kept = f" {self._kept(landing)}" if landing else ""
-                    raise Dropped(
-                        f"{self.source.name} could not be fetched from {self.runner.host}: nothing came for "
-                        f"{age(silence)}. {reason}",
-                        f"Check the way to the host.{kept}",
-                    ) from exc
-                pause = PAUSES[min(self.failures, len(PAUSES) - 1)]
-                self.failures += 1
-                meter.at(done, f"{clean(reason, 160)} Trying again in {pause:g} s.")
-                self._pause(pause, landing)
-
-    def _pause(self, seconds: float, landing: Landing | None) -> None:
-        if not self.cancelled:
-            time.sleep(seconds)
-        elif self.cancelled.wait(seconds):
-            raise Cancelled(
-                f"Fetching {self.source.name} from {self.runner.host} was stopped.",
-                self._kept(landing) if landing else "",
-            )
-
-    def _kept(self, landing: Landing) -> str:
-        came = f"{bytes_text(landing.length)} of {bytes_text(self.source.size)}"
-        return f"{came} are kept in {landing.part}; the next attempt continues there."
-
-    def _changed(self, how: str) -> NotAllowed:
-        return NotAllowed(
-            f"{self.source.path} on {self.runner.host} {how}.",
+    def _look(self) -> None:
+        """Raises NotAllowed if size or version (mtime and inode) of the file have changed."""
+        done = self._runner.run((*self._sudo, "sh", "-c", _LOOK, "look-at-file", self._path), timeout=_START)
+        length, _, version = done.out().strip().partition(" ")
+        if not done.ok or not length.isdigit():
+            raise _failed(self.place, self._path, done.err())
+        if int(length) != self.size:
+            how = f"has {size(int(length))} now, and {size(self.size)} before"
+        elif self._version not in ("", version):
+            how = "changed while it was being fetched"
+        else:
+            self._version = version
+            return
+        raise NotAllowed(
+            f"{self._path} on {self.place} {how}.",
             "Something still writes it. Look at the list again, and take what is finished.",
+            code=Refusal.FILE_CHANGED,
         )
 
 

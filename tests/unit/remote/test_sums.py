@@ -8,7 +8,7 @@ from itertools import pairwise
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdtui.remote.digests import RunningDigest
+from etcdtui.stores.digests import RunningDigest
 
 
 def sealed(body: bytes) -> bytes:

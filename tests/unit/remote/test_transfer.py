@@ -144,8 +144,8 @@ def test_time_spent_here_is_no_silence_of_the_host(tmp_path, monkeypatch):
     target, digest = tmp_path / "here" / "x", hashlib.sha256(b"whole").hexdigest()
     own_folder(target.parent)
     target.write_bytes(b"whole")
-    monkeypatch.setattr(transfer, "sha256_of", lambda *_: time.sleep(0.5) or digest)
-    host = Host((0, b"5 version\n", b""), ConnectionRefused("no."), (0, digest.encode(), b""))
+    monkeypatch.setattr("etcdtui.stores.pipeline.sha256_of", lambda *_: time.sleep(0.5) or digest)
+    host = Host(ConnectionRefused("no."), (0, digest.encode(), b""))
     assert fetch_one(host, "/b/x", target, size=5, patience=0.4).sha256 == digest
 
 
