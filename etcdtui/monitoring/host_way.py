@@ -21,13 +21,12 @@ from etcdtui.errors import (
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.paths import Layout
-from etcdtui.remote.ping import Ping
+from etcdtui.remote.ping import RESTART, Ping
 from etcdtui.remote.runner import Completed, Runner, Stream
 
 PREFER = 0.8  # seconds that SSH has before the API is tried as well
 AGAIN = 30.0  # seconds between retries of SSH while the API is in use
 API_AGAIN = 2.0  # the same for the API while neither works: single requests fail when etcd is unhealthy
-RESTART = 4.0  # seconds for a stream through the API to reconnect
 OPEN = 90.0  # seconds for a debug pod to start and run a first command
 CONNECT = 8.0  # seconds for a new connection to be made
 

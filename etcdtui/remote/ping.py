@@ -6,8 +6,14 @@ import threading
 import time
 
 from etcdtui.errors import TimedOut, Unreachable
+from etcdtui.etcd.stderr_causes import last_words
 from etcdtui.remote.runner import Runner, Stream
-from etcdtui.text import clean
+
+RESTART = 4.0  # seconds for a new stream after one has ended
+
+
+class _EchoEnded(Unreachable):
+    """``cat`` ended without a word."""
 
 
 class Ping:
@@ -25,13 +31,19 @@ class Ping:
 
     def ping(self, timeout: float) -> float:
         """Seconds of one round trip. Raises TimedOut if the host is frozen, else as ``stream``."""
-        deadline = time.monotonic() + timeout
         with self._lock:
-            if self._stream is None:
-                self._stream = self._runner.stream(self._words, timeout=timeout)
-                # The first line includes the start of cat.
-                self._trip(deadline, timeout)
-            return self._trip(deadline, timeout)
+            try:
+                return self._measure(timeout)
+            except _EchoEnded:  # the host reported that end, so it is there: only a second one counts
+                return self._measure(max(timeout, RESTART))
+
+    def _measure(self, timeout: float) -> float:
+        deadline = time.monotonic() + timeout
+        if self._stream is None:
+            self._stream = self._runner.stream(self._words, timeout=timeout)
+            # The first line includes the start of cat.
+            self._trip(deadline, timeout)
+        return self._trip(deadline, timeout)
 
     def close(self) -> None:
         """Close the stream, but not the runner. A ping under way ends with an error."""
@@ -80,11 +92,12 @@ class Ping:
             pass  # the command may have ended before: reading says why
 
     def _ended(self, stream: Stream) -> Unreachable:
-        said = stream.stderr().decode("utf-8", "replace").strip().splitlines()
+        said = last_words(stream.stderr().decode("utf-8", "replace"), 99)
         if not said:
-            return Unreachable(f"{self._runner.host} ended the echo that shows whether it is there.")
+            kind = _EchoEnded if self._stream is stream else Unreachable  # after ``close`` none is opened
+            return kind(f"{self._runner.host} ended the echo that shows whether it is there.")
         return Unreachable(
-            f"{self._runner.host} lets this user in, but runs no command: {clean(said[-1], 99).rstrip('.')}.",
+            f"{self._runner.host} lets this user in, but runs no command: {said.rstrip('.')}.",
             "Log in as a user with a shell and sudo: core on OpenShift.",
         )
 
