@@ -14,6 +14,10 @@ from etcdtui.text import clean, clean_lines
 
 _LINES = 400
 _NOISE = re.compile(r"DONE|depth=|verify return:|Can't use SSL_get_servername|Connecting to ")
+# Warnings of sudo and about the locale: the command runs all the same.
+_WARNING = re.compile(
+    r"sudo: (unable to (resolve host|send audit message)|setrlimit)|.*\bsetlocale: |perl: warning: "
+)
 _CLIENT = "Look at the dates and the authority of the client certificate on the host we speak through."
 _SERVER = "Look at the certificate files of that member: authority, dates, names."
 _CLOCK = "Compare the clocks of the hosts, then the dates of the certificates."
@@ -147,15 +151,15 @@ def explain(stderr: str) -> Problem | None:
 
 
 def last_words(stderr: str, limit: int = 200) -> str:
-    """The last meaningful line, cleaned."""
+    """The last meaningful line, cleaned. Login banners come before it."""
     lines = [line.strip() for line in _spoken(stderr) if line.strip() and not _NOISE.match(line)]
     return clean(lines[-1], limit) if lines else ""
 
 
 def _spoken(stderr: str) -> list[str]:
-    """Lines of the output; zap JSON is replaced with its message and error."""
+    """Lines of the output without warnings; zap JSON is replaced with its message and error."""
     lines = clean_lines(stderr[-64_000:], 16_000)[-_LINES:]
-    return [_zap(line) if line.startswith("{") else line for line in lines]
+    return [_zap(line) if line.startswith("{") else line for line in lines if not _WARNING.match(line)]
 
 
 def _zap(line: str) -> str:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 
 from etcdtui.errors import Cancelled, CommandFailed, TimedOut, Unreachable
 from etcdtui.etcd import key_pages as listing
-from etcdtui.etcd.etcdctl_output import explain, last_words
+from etcdtui.etcd.etcdctl_output import explain
 from etcdtui.etcd.gateway_api import NoGateway
 from etcdtui.etcd.key_pages import LiveKey, Page
 from etcdtui.model.cluster.view import ClusterView, Transport
@@ -108,7 +108,7 @@ class LiveKeys:
         if not done.ok:
             listing.compacted(stderr, self.revision)
             cause = explain(stderr)
-            why = cause.message if cause else last_words(stderr) or f"exit code {done.status}"
+            why = cause.message if cause else done.reason
             raise CommandFailed(
                 f"etcdctl on {query_host.host} cannot list the keys of {self.url}: {why}.",
                 cause.hint if cause else "",

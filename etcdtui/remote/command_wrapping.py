@@ -159,12 +159,11 @@ class Frames:
 
     def end(self) -> bytes:
         """The last bytes of standard output. If the command never started, they count as standard error."""
-        self._keep(self._err.rest())
         rest = self._out.rest()
-        if self._out.begun:
-            return rest
-        self._keep(rest)
-        return b""
+        if not self._out.begun:
+            self._keep(rest)  # first, because a login banner must not be the last words
+        self._keep(self._err.rest())
+        return rest if self._out.begun else b""
 
     def stderr(self) -> bytes:
         return bytes(self._said)

@@ -12,7 +12,6 @@ from etcdtui.etcd.snapshot.position import Overtaken, position
 from etcdtui.model.advice.surviving_data import Position
 from etcdtui.remote.runner import Runner
 from etcdtui.shell import script
-from etcdtui.text import clean
 
 TRIES = 5  # a running member writes every 100 ms, so that reading may take several attempts
 TIMEOUT = 15.0  # seconds for one read
@@ -82,8 +81,9 @@ def _look(runner: Runner, sudo: Sequence[str], folder: str) -> tuple[int, float,
     done = runner.run((*sudo, "sh", "-c", _LOOK, "etcdtui-database", folder), timeout=TIMEOUT)
     output = done.out()
     if not done.ok or not output.startswith("etcdtui database\n") or not output.endswith("end\n"):
-        why = clean(done.err().strip(), 200) or "it said nothing"
-        raise CommandFailed(f"{folder} on {runner.host} cannot be looked into: {why}.", status=done.status)
+        raise CommandFailed(
+            f"{folder} on {runner.host} cannot be looked into: {done.reason}.", status=done.status
+        )
     database = _DB.search(output)
     if database is None:
         raise NotFound(f"There is no database of etcd in {folder} on {runner.host}.")

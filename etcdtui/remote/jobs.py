@@ -23,7 +23,6 @@ from etcdtui.openshift.etcd_pod import is_exec
 from etcdtui.remote.command_wrapping import split_sudo
 from etcdtui.remote.runner import Completed, Runner
 from etcdtui.shell import script
-from etcdtui.text import clean
 
 FOREIGN = 77  # exit code of jobs/common.sh if an unprivileged user could write to the jobs folder
 
@@ -79,7 +78,8 @@ class JobState:
 def start(runner: Runner, job: Job, timeout: float, *, by: str = "") -> Literal["started", "already"]:
     """Start ``job`` unless its record exists. Raises CommandFailed, and what ``Runner.run`` raises."""
     who = " ".join((by or f"{user_name()}@{socket.gethostname()}").split())
-    done = _run(runner, job, "start", (who, *job.argv), timeout)
+    # The script runs with the command's sudo. A second one would write its warnings into the job's output.
+    done = _run(runner, job, "start", (who, *split_sudo(job.argv)[1]), timeout)
     words = done.out().split()
     if done.ok and words and words[-1] == "started":
         return "started"
@@ -152,13 +152,11 @@ def forget(runner: Runner, job: Job, timeout: float) -> None:
 
 def failure(done: Completed, directory: str) -> tuple[str, str]:
     """Why a script in the jobs folder failed, as a clause, and what to do; for locks, too."""
-    stderr = done.err().strip()
-    last = clean(stderr.splitlines()[-1]).rstrip(".") if stderr else f"exit code {done.status}"
     if done.status != FOREIGN:
-        return last, ""
+        return done.reason, ""
     folder = directory.rstrip("/")
     move = shlex.join(("sudo", "mv", "-T", folder, f"{folder}.untrusted"))
-    return f"{folder} cannot be trusted, {last}", f"Check who made it, then move it away there: {move}"
+    return f"{folder} cannot be trusted, {done.reason}", f"Check who made it, then move it away there: {move}"
 
 
 def _run(runner: Runner, job: Job, verb: str, arguments: Sequence[str], timeout: float) -> Completed:

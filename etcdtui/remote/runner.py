@@ -9,6 +9,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
+from etcdtui.etcd.stderr_causes import last_words
+
 
 @dataclass(frozen=True, slots=True)
 class Completed:
@@ -28,6 +30,11 @@ class Completed:
 
     def err(self) -> str:
         return self.stderr.decode("utf-8", "replace")
+
+    @property
+    def reason(self) -> str:
+        """Why it failed, as a clause: its last words, or else its exit code."""
+        return last_words(self.err()).rstrip(".") or f"exit code {self.status}"
 
 
 class Stream(Protocol):

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from etcdtui.errors import Cancelled, CommandFailed, NotAllowed, UnexpectedOutput, Unreachable
+from etcdtui.etcd.stderr_causes import last_words
 from etcdtui.local_files import Cancel, Meter, Progress, faults
 from etcdtui.remote.download import host_digest
 from etcdtui.remote.runner import Runner, Stream
@@ -143,7 +144,7 @@ class _Way:
                     stream.receive(_ENDING)
                 if not stream.status():
                     raise  # the connection broke; else the command itself ended, as on a full disk
-            complaint = clean(stream.stderr().decode("utf-8", "replace").strip(), 200)
+            complaint = last_words(stream.stderr().decode("utf-8", "replace"))
             if stream.status() not in (0, None):
                 self._run(_DROP)
                 raise self._unwritable(complaint)
@@ -172,5 +173,5 @@ class _Way:
         words = (*self._sudo, "sh", "-c", script, "etcdtui-deliver", self._target)
         done = self._runner.run(words, timeout=_ASK)
         if not done.ok:
-            raise self._unwritable(clean(done.err().strip(), 200), done.status)
+            raise self._unwritable(last_words(done.err()), done.status)
         return done.out()

@@ -224,8 +224,7 @@ class HostManifestsWatcher(Watcher):
                 done = self._runner(host).run(argv, timeout=READ_TIMEOUT)
                 if not done.ok:
                     raise CommandFailed(
-                        f"{host}: the manifests of its backups cannot be read: "
-                        f"{done.err().strip()[-200:] or f'exit code {done.status}'}.",
+                        f"{host}: the manifests of its backups cannot be read: {done.reason}.",
                         argv=argv,
                         status=done.status,
                     )

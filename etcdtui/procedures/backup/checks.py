@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from etcdtui.etcd.stderr_causes import last_words
 from etcdtui.model.backups.host_files import BackupSet
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import FRESH_API
@@ -10,7 +11,7 @@ from etcdtui.procedures.backup import verify_on_host as proof
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.engine.procedure import Ask, Check, Gate, StepContext
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import age, clean, listed, size
+from etcdtui.text import age, listed, size
 
 ROOT = 15.0  # seconds for checking root access
 YOUNG = 24 * 3600.0  # seconds after an installation until its first certificates have been renewed
@@ -42,7 +43,7 @@ def root(decided: BackupDecision) -> Check:
     def check(world: StepContext) -> CheckResult:
         host, script = decided.host, decided.script
         done = world.runner(host).run((*decided.layout.sudo, "test", "-x", script), timeout=ROOT)
-        stderr = clean(done.err().strip(), 200)
+        stderr = last_words(done.err())
         if done.ok:
             return CheckResult(True, f"{script} can be run as root on {host}.")
         if "sudo" in stderr:

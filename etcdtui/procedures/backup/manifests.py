@@ -230,8 +230,7 @@ def place_on_host(runner: Runner, sudo: Sequence[str], path: str, raw: bytes, sh
     """
     done = runner.run((*sudo, "sh", "-c", _PLACE, "place-manifest", path, sha256), timeout=PLACING, stdin=raw)
     if not done.ok:
-        reason = clean((done.err().strip().splitlines() or [f"exit code {done.status}"])[-1], 200)
-        raise CommandFailed(f"{path} on {runner.host} cannot be written: {reason}.", said=done.err())
+        raise CommandFailed(f"{path} on {runner.host} cannot be written: {done.reason}.", said=done.err())
     there = host_digest(runner, sudo, path)
     if there != sha256:
         raise CommandFailed(

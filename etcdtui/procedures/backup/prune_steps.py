@@ -265,7 +265,7 @@ def remove(world: StepContext, placed: BackupCopy) -> None:
             argv = (*layout.sudo, "rm", "-f", "--", *(f"{folder}/{name}" for name in names))
             done = world.runner(place.name).run(argv, timeout=REMOVING)
             if not done.ok:
-                reason = clean(done.err().strip(), 200) or f"exit code {done.status}"
+                reason = done.reason
                 stays = f"The backup {placed.set.stamp} on {place.name} stays"
                 raise CommandFailed(f"{stays}: {reason}.", said=reason)
             _remove_own_folder(world, placed)
@@ -296,7 +296,7 @@ def _remove_orphan(world: StepContext, placed: BackupCopy) -> None:
             if done.status == THERE:
                 raise again
             if not done.ok:
-                reason = clean(done.err().strip(), 200) or f"exit code {done.status}"
+                reason = done.reason
                 raise CommandFailed(f"{folder}/{name} on {place.name} stays: {reason}.", said=reason)
             _remove_own_folder(world, placed)
         case LocationKind.HERE:

@@ -136,8 +136,7 @@ def modes(backup: BackupSet, owners: dict[str, str]) -> str:
 
 
 def _failed(host: str, what: str, done: Completed) -> CommandFailed | SudoRefused:
-    lines = [line for line in done.err().splitlines() if line.strip()]
-    said = clean(lines[-1]) if lines else f"exit code {done.status}"
+    said = done.reason
     if said.startswith("sudo:"):
         return SudoRefused(
             f"sudo on {host} refuses: {said}.",

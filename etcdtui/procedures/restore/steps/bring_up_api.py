@@ -106,7 +106,7 @@ def _kubelet(master: Master) -> Step:
     def active(world: StepContext) -> CheckResult:
         words = (*master.layout.sudo, "systemctl", "is-active", unit)
         done = world.runner(master.host).run(words, timeout=ASK)
-        unit_state = clean(done.out().strip() or done.err().strip(), 80)
+        unit_state = clean(done.out().strip() or done.reason, 80)
         return CheckResult(
             done.ok, f"{unit} on {master.host} is {unit_state or 'not active'}.", {"restarted": done.ok}
         )
@@ -116,9 +116,7 @@ def _kubelet(master: Master) -> Step:
     def restart(world: StepContext, report: Reporter) -> CheckResult:
         done = world.runner(master.host).run(argv, timeout=RESTART)
         if not done.ok:
-            return CheckResult(
-                False, f"The kubelet of {master.host} does not restart: {clean(done.err(), 200)}"
-            )
+            return CheckResult(False, f"The kubelet of {master.host} does not restart: {done.reason}.")
         return active(world)
 
     # A second restart does no harm, so an interrupted run repeats it without a question.

@@ -101,9 +101,7 @@ def _restart(master: Master) -> Work:
         # work again after that outage would cause the next one.
         done = patiently(report, lambda: world.runner(master.host).run(argv, timeout=RESET), master.host)
         if not done.ok:
-            return CheckResult(
-                False, f"Open vSwitch on {master.host} does not restart: {clean(done.err(), 200)}"
-            )
+            return CheckResult(False, f"Open vSwitch on {master.host} does not restart: {done.reason}.")
         report.say(f"The databases of {master.host} are removed, Open vSwitch is restarted.")
         return _replaced(world, report, ovn.NODE, frozenset({master.node}))
 
