@@ -59,7 +59,7 @@ def _run(options: argparse.Namespace) -> int:
         return _demo(options)
     from etcdtui.cli.drill import drill
 
-    return drill(options)
+    return drill(options, lambda nodes: running_lab(options, nodes))
 
 
 def _demo(options: argparse.Namespace) -> int:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING
 
 from etcdtui.cli.dashboard import open_dashboard
-from etcdtui.cli.demo import running_lab
 from etcdtui.config.user import state_directory
 from etcdtui.drill import text as words
 from etcdtui.drill.catalogue import DRILLS, drill_of
@@ -18,13 +18,17 @@ from etcdtui.errors import ConfigError, EtcdTuiError
 
 if TYPE_CHECKING:
     from etcdtui.cli.dashboard import Watch
+    from etcdtui.config.clusters import ClusterConfig
+    from etcdtui.lab.demo import Lab
 
 
 REACHED, NOT_REACHED = 0, 1
 LIST = "list"
 
 
-def drill(options: argparse.Namespace) -> int:
+def drill(
+    options: argparse.Namespace, start_lab: Callable[[int], AbstractContextManager[tuple[Lab, ClusterConfig]]]
+) -> int:
     """Exit codes 0: the goal was reached; 1: it was not."""
     name: str = options.drill
     if name == LIST:
@@ -35,7 +39,7 @@ def drill(options: argparse.Namespace) -> int:
         raise ConfigError(f"The drill {name} has {chosen.nodes} nodes.", "Leave --nodes away.")
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         raise ConfigError("A drill needs a terminal.", "etcdtui demo --drill list needs none.")
-    with running_lab(options, chosen.nodes) as (lab, cluster):
+    with start_lab(chosen.nodes) as (lab, cluster):
         scene = DrillSession(chosen, lab, cluster, state_directory())
         print("bringing the situation about")
         scene.set(print)

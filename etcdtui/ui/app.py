@@ -12,33 +12,25 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from textual import events, on
 from textual.await_complete import AwaitComplete
-from textual.command import CommandPalette
 from textual.screen import ModalScreen, Screen
 from textual.widgets import Input
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.health import judge
 from etcdtui.text import clean_lines
-from etcdtui.ui.actions import VerbActions
+from etcdtui.ui.actions import CommandProvider, VerbActions
 from etcdtui.ui.background import CallEnded, close_within
-from etcdtui.ui.backups.navigation import BackupActions
-from etcdtui.ui.commands import CommandProvider
 from etcdtui.ui.dashboard.header import first_look
 from etcdtui.ui.dashboard.screen import DashboardScreen
 from etcdtui.ui.dialogs.host_key_prompt import HostKeys, key_of, offered
-from etcdtui.ui.journal.navigation import JournalActions
+from etcdtui.ui.documents.document import DocumentScreen
 from etcdtui.ui.members.marks import Marks
 from etcdtui.ui.messages import (
-    BackupChosen,
-    CancelWanted,
     Chosen,
-    CompareWanted,
     FindingChosen,
-    FindWanted,
     LatencyChosen,
     MemberChosen,
     ProcedureMoved,
-    StartWanted,
     TroubleChosen,
     ViewChanged,
 )
@@ -47,9 +39,7 @@ from etcdtui.ui.procedure.controller import Control
 from etcdtui.ui.procedure.guard_debt import GuardReminders
 from etcdtui.ui.rendering import styled_text as looks
 from etcdtui.ui.rendering.ascii import driver_for_terminal
-from etcdtui.ui.restore.navigation import RestoreActions
 from etcdtui.ui.screen_state import ScreenState, ShowsState
-from etcdtui.ui.stylesheet import ParsedOnce
 from etcdtui.ui.theme import CALM
 from etcdtui.ui.widgets.key_debounce import DebouncedDialog
 from etcdtui.ui.widgets.type_ahead import TypedAhead
@@ -82,7 +72,6 @@ class EtcdTui(VerbActions):
     CSS_PATH: ClassVar[Any] = ["styles/app.tcss", "styles/dashboard.tcss"]
     TITLE = "etcdtui"
     COMMANDS: ClassVar[set[Any]] = {CommandProvider}
-    ENABLE_COMMAND_PALETTE = True
 
     def __init__(
         self,
@@ -99,30 +88,18 @@ class EtcdTui(VerbActions):
         super().__init__(
             driver_class=driver_class or driver_for_terminal(), ansi_color=None if colour else True
         )
-        self.cluster, self.findings, self.clock = cluster, findings, clock
+        self.cluster, self.procedures, self.findings, self.clock = cluster, procedures, findings, clock
         self.register_theme(CALM)
         if not os.environ.get("TEXTUAL_THEME"):
             self.theme = CALM.name
-        self.stylesheet = ParsedOnce(variables=self.get_css_variables())
+        self.stylesheet.set_variables(self.get_css_variables())
         self.palette = self._palette()
         self.dashboard = DashboardScreen(cluster.colour)
-        self.control = Control(self, procedures)
-        self.host_keys = HostKeys(self)
-        self.backup_actions, self.journal_actions = BackupActions(self), JournalActions(self)
-        self.marks, self.debts, self.restore_actions = Marks(), GuardReminders(self), RestoreActions(self)
-        self.state: ScreenState | None = None
+        self.control = Control(self, self.dashboard)
+        self.host_keys, self.marks, self.debts = HostKeys(self), Marks(), GuardReminders(self, self.control)
         self._every, self._painted, self._due, self._news = tick, -1.0, False, False
         self._held_since: float | None = None
         self._typed_ahead = TypedAhead()
-
-    @property
-    def failure(self) -> Exception | None:
-        """The error that ended the app."""
-        return self._exception
-
-    def _fatal_error(self) -> None:
-        # Textual would print a traceback with the local variables.
-        self._close_messages_no_wait()
 
     def get_default_screen(self) -> Screen[None]:
         return self.dashboard
@@ -142,7 +119,7 @@ class EtcdTui(VerbActions):
 
     def on_unmount(self) -> None:
         def close() -> None:
-            self.control.close()
+            self.procedures.close()  # first, so that the engine can record that it stopped following
             self.cluster.close()
 
         close_within(close, CLOSING)
@@ -174,7 +151,7 @@ class EtcdTui(VerbActions):
             return  # the app is closing
         fresh = self.look()
         if not fresh.first_look:
-            self.journal_actions.take(fresh.view.now, fresh.findings)
+            self.extend_timeline(fresh.view.now, fresh.findings)
         if self._held_since is None or self.state is None:
             self.state = fresh
         else:
@@ -188,7 +165,6 @@ class EtcdTui(VerbActions):
         self.debts.ask()
 
     def look(self) -> ScreenState:
-        """The present state, even while the screen is paused."""
         view = self.cluster.view()
         health = judge(view)
         for name in self.marks.let_go(view):
@@ -201,7 +177,7 @@ class EtcdTui(VerbActions):
         findings = offered(found, self.cluster.unknown_host_keys())
         return ScreenState(view, health, findings, None, self.cluster.read_only)
 
-    def hold(self) -> None:
+    def action_pause(self) -> None:
         """Pause or resume the screen."""
         self._held_since = self.clock() if self._held_since is None else None
         self.update_state()
@@ -243,29 +219,12 @@ class EtcdTui(VerbActions):
                 event.text = next((line for line in clean_lines(event.text) if line.strip()), "")
         await super().on_event(event)
 
-    async def _on_key(self, event: events.Key) -> None:
+    def on_key(self, event: events.Key) -> None:
         field = self.focused if isinstance(self.focused, Input) else getattr(self.screen, "field", None)
         if self._typed_ahead.sent_on(event, field):
             event.prevent_default()  # Textual's own handler would search for a binding
 
-    @property
-    def busy(self) -> bool:
-        """Whether the user is typing or answering, so that no dialog may open by itself."""
-        return isinstance(self.screen, ModalScreen | CommandPalette) or isinstance(self.focused, Input)
-
     # messages of panes and screens
-
-    @on(BackupChosen)
-    def _backup_chosen(self, event: BackupChosen) -> None:
-        self.backup_actions.open(event.backup)
-
-    @on(CompareWanted)
-    def _compare_wanted(self, event: CompareWanted) -> None:
-        self.backup_actions.compare(event.backup, with_cluster=event.with_cluster)
-
-    @on(FindWanted)
-    def _find_wanted(self, event: FindWanted) -> None:
-        self.backup_actions.find(event.words)
 
     @on(TroubleChosen)
     def _trouble_chosen(self, event: TroubleChosen) -> None:
@@ -275,7 +234,6 @@ class EtcdTui(VerbActions):
     @on(FindingChosen)
     @on(LatencyChosen)
     def _chosen(self, event: Chosen) -> None:
-        from etcdtui.ui.documents.document import DocumentScreen
         from etcdtui.ui.members.details import describer
         from etcdtui.ui.members.screen import MemberScreen
 
@@ -291,22 +249,14 @@ class EtcdTui(VerbActions):
         if key is not None:
             self.host_keys.about(key)
         elif member_id is not None:
-            self.push_screen(MemberScreen(self.cluster, member_id, self.state, self.clock))
+            self.push_screen(MemberScreen(member_id, self.state))
         elif not isinstance(event, MemberChosen):
-            self.push_screen(DocumentScreen(describer(event), self.state))
+            self.push_screen(DocumentScreen(describer(event)))
 
     @on(ProcedureMoved)
     def _procedure_moved(self) -> None:
-        if self.screen_stack:
-            self.control.drain()
-
-    @on(StartWanted)
-    def _start_wanted(self, event: StartWanted) -> None:
-        self.control.start(event.run)
-
-    @on(CancelWanted)
-    def _cancel_wanted(self, event: CancelWanted) -> None:
-        self.control.cancel(event.run, event.step)
+        if self.screen_stack and self.control.drain():
+            self.debts.look_again()
 
     @on(CallEnded)
     def _call_ended(self, event: CallEnded) -> None:

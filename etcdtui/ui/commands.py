@@ -3,15 +3,8 @@
 from __future__ import annotations
 
 import difflib
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import partial
-from typing import TYPE_CHECKING, cast
-
-from textual.command import Hit, Hits, Provider
-
-if TYPE_CHECKING:
-    from etcdtui.ui.app import EtcdTui
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,7 +109,7 @@ COMMANDS = (
         takes="backup",
     ),
     Command("manual", "manual", "All pages of the manual", aliases=("docs",)),
-    Command("quit", "leave", "Quit; asks while a procedure runs", "q", "Quit", aliases=("q", "q!", "exit")),
+    Command("quit", "quit", "Quit; asks while a procedure runs", "q", "Quit", aliases=("q", "q!", "exit")),
 )  # fmt: skip
 
 
@@ -166,22 +159,3 @@ def _nearest(word: str, commands: Sequence[Command]) -> Command | None:
     }
     best = max(alike, key=lambda one: alike[one])
     return best if alike[best] >= (VERY_NEAR if best.changes_cluster else NEAR) else None
-
-
-class CommandProvider(Provider):
-    """The same commands in the command palette."""
-
-    def _allowed(self) -> list[tuple[Command, Callable[[], None]]]:
-        app = cast("EtcdTui", self.app)
-        return [(one, partial(app.do, one)) for one in COMMANDS if app.allows(one)]
-
-    async def discover(self) -> Hits:
-        for one, run in self._allowed():
-            yield Hit(1.0, one.name.capitalize(), run, help=one.help)
-
-    async def search(self, query: str) -> Hits:
-        matcher = self.matcher(query)
-        for one, run in self._allowed():
-            score = matcher.match(f"{one.name} {one.help}")
-            if score > 0:
-                yield Hit(score, matcher.highlight(one.name.capitalize()), run, help=one.help)

@@ -10,7 +10,6 @@ from textual.message import Message
 if TYPE_CHECKING:
     from etcdtui.model.backups.locations import Backup
     from etcdtui.model.problems import Problem
-    from etcdtui.ui.procedure.run_state import ShownRun
 
 
 class ViewChanged(Message):
@@ -78,15 +77,14 @@ Chosen = MemberChosen | FindingChosen | LatencyChosen
 
 
 @dataclass
-class StartWanted(Message):
-    """Start the procedure that the screen shows."""
+class ReplaceWanted(Message):
+    """Mark this member if necessary, and open its plan, whichever others are marked."""
 
-    run: ShownRun
+    member_id: int
 
 
 @dataclass
-class CancelWanted(Message):
-    """Cancel this step of the running procedure; the user has been asked about it."""
+class UndoWanted(Message):
+    """Plan the undo of this restore."""
 
-    run: ShownRun
-    step: str
+    run_id: str

@@ -2,26 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any, cast
-
-from textual import events
-from textual.binding import Binding
-from textual.screen import Screen
-
-from etcdtui.ui.commands import CHANGING
+from etcdtui.errors import NotAllowed
+from etcdtui.refusals import Refusal
+from etcdtui.ui.commands import CHANGING, COMMANDS
 from etcdtui.ui.rendering.styled_text import Line, Role
-
-if TYPE_CHECKING:
-    from etcdtui.ui.app import EtcdTui
 
 HOW = "Start without --read-only, and without read_only in the configuration, to do that."
 BADGE: Line = ((" ", Role.PLAIN), (" READ-ONLY ", Role.NOTICE))
 NOTICE: Line = (*BADGE, (" start without --read-only to change anything", Role.PLAIN))
-
-
-def is_read_only(screen: Screen[Any]) -> bool:
-    return cast("EtcdTui", screen.app).cluster.read_only
 
 
 def refuses(action: str) -> bool:
@@ -29,11 +17,8 @@ def refuses(action: str) -> bool:
     return action.removeprefix("app.") in CHANGING
 
 
-def explain_key(screen: Screen[Any], event: events.Key, bindings: Iterable[Binding]) -> None:
-    """Say why a key of these does nothing."""
-    for binding in bindings:
-        refused = refuses(binding.action) and is_read_only(screen)
-        if refused and event.key in binding.key.split(","):
-            event.stop()
-            error = cast("EtcdTui", screen.app).only_looking(binding.action.removeprefix("app."))
-            screen.notify(str(error), severity="warning", markup=False)
+def explain(cluster: str, action: str) -> NotAllowed:
+    """The message for an action that read-only mode disables."""
+    what = next((one.help for one in COMMANDS if one.action == action.removeprefix("app.")), "")
+    told = f" Not done: {what[:1].lower()}{what[1:]}." if what else ""
+    return NotAllowed(f"{cluster} is read-only here.{told}", HOW, code=Refusal.READ_ONLY)

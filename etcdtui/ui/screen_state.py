@@ -8,9 +8,22 @@ from typing import Protocol, runtime_checkable
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
+from etcdtui.procedures.replace.judgement import Judgement
 from etcdtui.text import age
-from etcdtui.ui.members.marks import Mark
 from etcdtui.ui.rendering.styled_text import Line, Role
+
+
+@dataclass(frozen=True, slots=True)
+class Mark:
+    """A marked member with its present judgement."""
+
+    member_id: int
+    name: str
+    judgement: Judgement
+
+    @property
+    def word(self) -> str:
+        return self.judgement.standing.value
 
 
 @dataclass(frozen=True, slots=True)

@@ -514,7 +514,7 @@ async def test_before_the_members_have_answered_there_is_no_verdict() -> None:
     early = replace(view, endpoints=(view.endpoints[0], *waiting), started=view.now - 2)
     async with driven(early) as it:
         assert "CONNECTING  1 of 3 members answered" in it.text
-        assert it.app.journal_actions._timeline is None, "nothing false stands in the incident"
+        assert it.app._timeline is None, "nothing false stands in the incident"
         await it.look(view)
         assert "DEGRADED  2/3 healthy" in it.text
 

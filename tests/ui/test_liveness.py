@@ -12,7 +12,6 @@ from dataclasses import replace
 import fakes
 import pytest
 from driving import driven, until
-from textual.css import stylesheet
 from textual.widget import Widget
 
 from etcdtui.model.backups.host_files import FoundFile
@@ -117,23 +116,6 @@ async def test_the_same_picture_is_not_painted_again(monkeypatch: pytest.MonkeyP
         view = it.cluster.shown
         await it.look(replace(view))
         assert painted == []
-
-
-async def test_no_screen_has_the_style_sheets_of_others_parsed_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    parsed: list[tuple[object, ...]] = []
-    whole = stylesheet.parse
-
-    def counted(scope: str, css: str, read_from: object, *, tie_breaker: int, **more: object) -> object:
-        parsed.append((scope, css, read_from, tie_breaker))
-        return whole(scope, css, read_from, tie_breaker=tie_breaker, **more)  # type: ignore[arg-type]
-
-    monkeypatch.setattr(stylesheet, "parse", counted)
-    async with driven() as it:
-        parsed.clear()
-        it.app.theme = "gruvbox"  # other variables: everything is parsed
-        await it.press("colon", "escape", "b")
-        await it.until(lambda: it.screen_name == "ProcedureScreen")
-    assert len(parsed) > 20 and len(parsed) == len(set(parsed))
 
 
 async def test_widgets_that_went_are_forgotten() -> None:

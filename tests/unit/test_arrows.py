@@ -7,8 +7,10 @@ import subprocess
 import sys
 import tomllib
 from collections.abc import Iterator
+from graphlib import TopologicalSorter
 from pathlib import Path
 
+import grimp
 import pytest
 
 ROOT = Path(__file__).parents[2]
@@ -45,6 +47,14 @@ def test_no_module_stands_outside_the_contracts() -> None:
     contracts = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["tool"]["importlinter"]
     (rooms,) = [c for c in contracts["contracts"] if c["type"] == "layers"]
     assert rooms["exhaustive"] and rooms["containers"] == ["etcdtui"]
+
+
+def test_no_modules_import_each_other_in_a_circle() -> None:
+    """Imports inside functions and for types count. The lab's parts still know each other."""
+    graph = grimp.build_graph("etcdtui", cache_dir=None)
+    modules = graph.modules - graph.find_descendants("etcdtui.lab")
+    imports = {module: graph.find_modules_directly_imported_by(module) for module in modules}
+    assert "etcdtui.ui.app" in TopologicalSorter(imports).static_order()  # raises with the circle
 
 
 AFTER_THE_FIRST_FRAME = (

@@ -17,7 +17,7 @@ from etcdtui.model.findings.finding import Finding
 from etcdtui.model.findings.headline import headline
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import without_secrets
-from etcdtui.procedures.reports.incident_chart import chart
+from etcdtui.procedures.reports.incident_chart import Happening, chart
 from etcdtui.procedures.reports.run_text import in_full
 from etcdtui.text import age, clean, clean_lines, counted, grouped, size
 
@@ -28,15 +28,6 @@ KEPT = 1000  # most events of findings that are kept
 BACK = 24 * 3600.0  # seconds; procedures active within them belong to an incident
 RUNS = 20  # most procedures in a report, the newest
 ROOM = 300  # longest cell or sentence, in characters
-
-
-@dataclass(frozen=True, slots=True)
-class Happening:
-    """A finding appeared or ended. ``at`` is epoch seconds."""
-
-    at: float
-    came: bool
-    finding: Finding
 
 
 class Timeline:

@@ -4,19 +4,28 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from etcdtui.model.findings.finding import Severity
+from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.text import clean
 
 if TYPE_CHECKING:
     from etcdtui.procedures.journal.reader import RunRecord
-    from etcdtui.procedures.reports.incident import Happening
 
 LABEL, BAR = 40, 35  # cells
 SHORT = 600.0  # seconds; a shorter time span shows seconds on its axis
 ROWS = 12  # at most; the list below the chart has all
 TOLD = (Severity.CRITICAL, Severity.WARNING)
+
+
+@dataclass(frozen=True, slots=True)
+class Happening:
+    """A finding appeared or ended. ``at`` is epoch seconds."""
+
+    at: float
+    came: bool
+    finding: Finding
 
 
 def chart(happenings: Sequence[Happening], runs: Sequence[RunRecord], since: float, now: float) -> list[str]:

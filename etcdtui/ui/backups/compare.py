@@ -8,7 +8,6 @@ from typing import ClassVar
 from textual import on
 from textual.app import ComposeResult
 from textual.binding import BindingType
-from textual.screen import Screen
 from textual.widgets import Input
 
 from etcdtui.model.backups.contents import key_name
@@ -17,11 +16,11 @@ from etcdtui.procedures.backup.inspect import ReadProgress
 from etcdtui.text import clean, grouped
 from etcdtui.ui import bindings as keys
 from etcdtui.ui.messages import FindWanted
+from etcdtui.ui.page import Page
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, muted, wrap
 from etcdtui.ui.widgets.background_task import EVERY, BackgroundTask
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.footer import KeyLine
 from etcdtui.ui.widgets.table import Column, Table
 
 SIGNS = {
@@ -74,7 +73,7 @@ class ObjectTable(Table[Difference]):
         return row.change.key
 
 
-class CompareScreen(Screen[None]):
+class CompareScreen(Page):
     """Starts the comparison when opened. Enter opens a group, and searches for an object in all backups."""
 
     CSS_PATH = "../styles/backup.tcss"
@@ -89,40 +88,29 @@ class CompareScreen(Screen[None]):
     ]
 
     def __init__(
-        self,
-        before: str,
-        after: str,
-        call: Callable[[ReadProgress], Differences],
-        clock: Callable[[], float],
-        note: str = "",
+        self, before: str, after: str, call: Callable[[ReadProgress], Differences], note: str = ""
     ) -> None:
         super().__init__()
         self._note = note
         self._title: Line = (("Compare  ", Role.STRONG), (f"{before} → {after}", Role.PLAIN))
-        self._call, self._clock = call, clock
+        self._call = call
         self._work: BackgroundTask[Differences] | None = None
         self._found: Sequence[Difference] = ()
         self._group: Group | None = None
-        self.title_bar, self.said = Bar(classes="title", most=2), Bar(classes="said", most=6)
+        self.said = Bar(classes="said", most=6)
         self.groups, self.objects = GroupTable(), ObjectTable()
         self.filter_input = Input(
             compact=True, placeholder="filter by a part of the key: enter keeps it, esc clears it"
         )
         self.progress = Bar(classes="progress")
 
-    def compose(self) -> ComposeResult:
-        yield self.title_bar
-        yield self.said
-        yield self.groups
-        yield self.objects
-        yield self.filter_input
-        yield self.progress
-        yield KeyLine()
+    def parts(self) -> ComposeResult:
+        return self.said, self.groups, self.objects, self.filter_input, self.progress
 
     def on_mount(self) -> None:
         self.filter_input.display = self.objects.display = False
         self.title_bar.set_line(self._title)
-        self._work = BackgroundTask(self.app, self._call, self._ended, name="compare", clock=self._clock)
+        self._work = BackgroundTask(self.app, self._call, self._ended, name="compare")
         self.set_interval(EVERY, self._tell_progress)
         self._show()
 

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar, TypeVar, cast
+from typing import TYPE_CHECKING, ClassVar, TypeVar
 
 from textual.app import ComposeResult
 from textual.binding import BindingType
-from textual.screen import Screen
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.backups.contents import Summary
@@ -26,27 +25,23 @@ from etcdtui.ui import bindings as keys
 from etcdtui.ui.backups import details as backup_text
 from etcdtui.ui.backups.symbols import found_again
 from etcdtui.ui.messages import CompareWanted, FindWanted
+from etcdtui.ui.page import TextPage
 from etcdtui.ui.rendering.document_rows import heading
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.background_task import EVERY, BackgroundTask
 from etcdtui.ui.widgets.bar import Bar
-from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.footer import KeyLine
-from etcdtui.ui.widgets.text_view import Lines
 
 if TYPE_CHECKING:
     from etcdtui.procedures.backup.rehearsal import Rehearsed
-    from etcdtui.ui.app import EtcdTui
 
 T = TypeVar("T")
 
 
-class BackupScreen(Screen[None]):
+class BackupScreen(TextPage):
     """Follows the backup through every update. If it disappears, the last state stays, and says so."""
 
     CSS_PATH = "../styles/backup.tcss"
-    AUTO_FOCUS = "#text"
     BINDINGS: ClassVar[list[BindingType]] = [
         *keys.BACKUP,
         keys.STOP,
@@ -56,23 +51,18 @@ class BackupScreen(Screen[None]):
         keys.COMMAND,
     ]
 
-    def __init__(self, backup: Backup, state: ScreenState, clock: Callable[[], float]) -> None:
+    def __init__(self, backup: Backup, state: ScreenState) -> None:
         super().__init__()
         self.backup = backup
-        self._state, self._clock = state, clock
+        self._state = state
         self._listed: bool | None = None  # None: not seen in any list yet
         self._contents: BackgroundTask[Summary] | None = None
         self._again: BackgroundTask[Reverification] | None = None
         self._rehearsed: BackgroundTask[Rehearsed] | None = None
-        self.title_bar = Bar(classes="title", most=2)
-        self.body = Lines(id="text", classes="text")
         self.progress = Bar(classes="progress", most=2)
 
-    def compose(self) -> ComposeResult:
-        yield self.title_bar
-        yield self.body
-        yield self.progress
-        yield KeyLine()
+    def parts(self) -> ComposeResult:
+        return self.body, self.progress
 
     def on_mount(self) -> None:
         self.progress.set_line(())
@@ -121,7 +111,7 @@ class BackupScreen(Screen[None]):
     def action_prove(self) -> None:
         if copy_here(self.backup) is None:
             words = "The backup is not on this machine: it cannot be verified here."
-            cast("EtcdTui", self.app).tell(NotAllowed(words, "Download it first."))
+            self.app.tell(NotAllowed(words, "Download it first."))
         elif self._again is None or not self._again.running:
             self._again = self._work(partial(prove_again, self.backup, view=self._state.view), "proof")
             self._show()
@@ -143,9 +133,6 @@ class BackupScreen(Screen[None]):
         for work in self._works:
             work.stop()
 
-    def action_copy(self) -> None:
-        copy_text(self, self.body.text, "The whole text.")
-
     @property
     def _works(
         self,
@@ -156,7 +143,7 @@ class BackupScreen(Screen[None]):
     def _work(
         self, call: Callable[[ReadProgress], T], name: str, doing: str = "reading"
     ) -> BackgroundTask[T]:
-        return BackgroundTask(self.app, call, self._ended, name=name, clock=self._clock, doing=doing)
+        return BackgroundTask(self.app, call, self._ended, name=name, doing=doing)
 
     def _ended(self) -> None:
         if self.is_running:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import ClassVar
@@ -10,7 +10,6 @@ from typing import ClassVar
 from textual import on
 from textual.app import ComposeResult
 from textual.binding import BindingType
-from textual.screen import Screen
 from textual.widgets import Input
 
 from etcdtui.model.backups.locations import Backup
@@ -18,11 +17,11 @@ from etcdtui.procedures.backup.inspect import ReadProgress, SearchResult, copy_h
 from etcdtui.text import clean, counted, grouped
 from etcdtui.ui import bindings as keys
 from etcdtui.ui.backups.symbols import key_of, when
+from etcdtui.ui.page import Page
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, muted, plain, wrap
 from etcdtui.ui.widgets.background_task import EVERY, BackgroundTask
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.footer import KeyLine
 from etcdtui.ui.widgets.table import Column, Table
 
 HOW = "A kind and a name (deployment prod/web, ns prod, node master-0), or a whole key that begins with /"
@@ -53,7 +52,7 @@ class FoundTable(Table[Row]):
         return f"{key_of(row.backup)}\0{row.number}"
 
 
-class SearchScreen(Screen[None]):
+class SearchScreen(Page):
     """Searches at once if opened with words, and whenever words are entered."""
 
     CSS_PATH = "../styles/backup.tcss"
@@ -66,25 +65,20 @@ class SearchScreen(Screen[None]):
         keys.COMMAND,
     ]
 
-    def __init__(self, backups: Sequence[Backup], words: str, clock: Callable[[], float]) -> None:
+    def __init__(self, backups: Sequence[Backup], words: str) -> None:
         super().__init__()
-        self._backups, self._clock = tuple(backups), clock
+        self._backups = tuple(backups)
         self._here = [backup for backup in self._backups if copy_here(backup) is not None]
         self._words = words.strip()
         self._work: BackgroundTask[None] | None = None
         self._told: dict[str, SearchResult] = {}  # filled by the search thread; replaced for every search
-        self.title_bar, self.said = Bar(classes="title", most=2), Bar(classes="said", most=4)
+        self.said = Bar(classes="said", most=4)
         self.asked = Input(self._words, compact=True, placeholder="deployment prod/web")
         self.table = FoundTable()
         self.progress = Bar(classes="progress")
 
-    def compose(self) -> ComposeResult:
-        yield self.title_bar
-        yield self.asked
-        yield self.said
-        yield self.table
-        yield self.progress
-        yield KeyLine()
+    def parts(self) -> ComposeResult:
+        return self.asked, self.said, self.table, self.progress
 
     def on_mount(self) -> None:
         self.progress.set_line(())
@@ -135,11 +129,7 @@ class SearchScreen(Screen[None]):
         self.action_stop()
         self._told = {}
         self._work = BackgroundTask(
-            self.app,
-            partial(self._look, self._words, self._told),
-            self._ended,
-            name="search",
-            clock=self._clock,
+            self.app, partial(self._look, self._words, self._told), self._ended, name="search"
         )
         self.set_focus(self.table)
         self._show()

@@ -12,10 +12,11 @@ from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberStat
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.text import clean, size
 from etcdtui.ui import bindings as keys
-from etcdtui.ui.members.marks import SIGN, Mark, foot
+from etcdtui.ui.members.marks import SIGN, foot
 from etcdtui.ui.messages import MemberChosen
 from etcdtui.ui.rendering.styled_text import Line, Role, Span
 from etcdtui.ui.rendering.symbols import STATE, aged, short_names, state_words
+from etcdtui.ui.screen_state import Mark
 from etcdtui.ui.widgets.table import CURSOR, Column, Table
 
 COMFORT = 18  # preferred width of a name, in cells

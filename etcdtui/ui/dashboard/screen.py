@@ -9,12 +9,12 @@ from textual import events, on
 from textual.app import ComposeResult
 from textual.binding import BindingType
 from textual.containers import Container
-from textual.screen import Screen
 from textual.widget import Widget
 from textual.widgets import Input
 
 from etcdtui.model.cluster.backup_inventory import owed_anywhere
 from etcdtui.ui import bindings as keys
+from etcdtui.ui.base import BaseScreen
 from etcdtui.ui.dashboard.backups import BackupsPane
 from etcdtui.ui.dashboard.findings import FindingsPane, one_line
 from etcdtui.ui.dashboard.header import Banner, HeaderBar, beside_the_banner
@@ -29,7 +29,6 @@ from etcdtui.ui.dashboard.layout import (
 )
 from etcdtui.ui.dashboard.members import MembersPane
 from etcdtui.ui.messages import ViewChanged
-from etcdtui.ui.read_only import explain_key, refuses
 from etcdtui.ui.rendering.styled_text import Line, wrap
 from etcdtui.ui.rendering.symbols import asked_through
 from etcdtui.ui.screen_state import ScreenState
@@ -42,7 +41,7 @@ if TYPE_CHECKING:
     from textual.binding import ActiveBinding
 
 
-class DashboardScreen(Screen[None]):
+class DashboardScreen(BaseScreen):
     """Shows the screen state in panes, which digits select."""
 
     BINDINGS: ClassVar[list[BindingType]] = list(keys.DASHBOARD)
@@ -129,14 +128,10 @@ class DashboardScreen(Screen[None]):
                     found[key] = active._replace(binding=replace(active.binding, show=False))
         return found
 
-    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        state = self._state
-        return not (state is not None and state.read_only and refuses(action))
-
     def on_key(self, event: events.Key) -> None:
         """Explain why a key does nothing in read-only mode."""
         taken = [*keys.DASHBOARD, *(keys.MEMBERS if self.members.has_focus else ())]
-        explain_key(self, event, taken)
+        self.explain_key(event, taken)
 
     def action_pane(self, number: int) -> None:
         self._grown = number if self._grown else 0

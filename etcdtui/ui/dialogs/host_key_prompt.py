@@ -4,14 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from etcdtui.errors import HostKeyUnknown
 from etcdtui.model.findings.finding import Finding
 from etcdtui.ui.background import in_background
-
-if TYPE_CHECKING:
-    from etcdtui.ui.app import EtcdTui
+from etcdtui.ui.base import BaseApp
 
 HOW = "enter: compare its fingerprint and decide (or :trust)."
 
@@ -31,7 +28,7 @@ def offered(findings: Sequence[Finding], keys: Sequence[HostKeyUnknown]) -> tupl
 class HostKeys:
     """Prompts for unknown keys, one at a time."""
 
-    def __init__(self, app: EtcdTui) -> None:
+    def __init__(self, app: BaseApp) -> None:
         self.app = app
         self._asked: set[str] = set()  # fingerprints that have been shown
 

@@ -5,17 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, ClassVar
 
-from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
 from etcdtui.ui import bindings as keys
 from etcdtui.ui.commands import COMMANDS, Command
-from etcdtui.ui.read_only import NOTICE, is_read_only, refuses
+from etcdtui.ui.page import TextPage
+from etcdtui.ui.read_only import NOTICE, refuses
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, fit
-from etcdtui.ui.widgets.bar import Bar
-from etcdtui.ui.widgets.footer import KeyLine
-from etcdtui.ui.widgets.text_view import Lines
 
 SIGNS: tuple[Line, ...] = (
     (("● ", Role.GOOD), ("healthy", Role.PLAIN)),
@@ -27,26 +24,20 @@ SIGNS: tuple[Line, ...] = (
 Rows = Sequence[tuple[str, str]]
 
 
-class HelpScreen(Screen[None]):
+class HelpScreen(TextPage):
     """``here``: keys of the page it was opened from, and what they do."""
 
-    AUTO_FOCUS = "#text"
     BINDINGS: ClassVar[list[BindingType]] = [keys.MANUAL, keys.BACK, keys.COMMAND]
 
     def __init__(self, here: Rows = ()) -> None:
         super().__init__()
         self._here = here
 
-    def compose(self) -> ComposeResult:
-        bar = Bar(classes="title")
-        read_only = is_read_only(self)
+    def on_mount(self) -> None:
+        read_only = self.app.cluster.read_only
         notice = NOTICE if read_only else ()
-        bar.set_line((("Help", Role.STRONG), (" · etcdtui", Role.PLAIN), *notice))
-        yield bar
-        body = Lines(id="text", classes="text")
-        body.set_paragraphs(help_paragraphs(self._here, read_only=read_only))
-        yield body
-        yield KeyLine()
+        self.title_bar.set_line((("Help", Role.STRONG), (" · etcdtui", Role.PLAIN), *notice))
+        self.body.set_paragraphs(help_paragraphs(self._here, read_only=read_only))
 
 
 def keys_of(screen: Screen[Any]) -> Rows:

@@ -8,41 +8,38 @@ from textual import on
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import VerticalScroll
-from textual.screen import Screen
 
-from etcdtui.manual.pages import Page, page, pages
+from etcdtui.manual.pages import page, pages
 from etcdtui.ui import bindings as keys
 from etcdtui.ui.documents.page_text import PageText
-from etcdtui.ui.read_only import NOTICE, is_read_only
+from etcdtui.ui.page import Page
+from etcdtui.ui.read_only import NOTICE
 from etcdtui.ui.rendering.styled_text import Paragraph, Role, fit
-from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.footer import KeyLine
 from etcdtui.ui.widgets.item_list import Item, Listing
 
 
-class ManualScreen(Screen[None]):
+class ManualScreen(Page):
     """The list of all pages; enter opens one."""
 
     AUTO_FOCUS = "Listing"
     BINDINGS: ClassVar[list[BindingType]] = [keys.BACK, keys.COMMAND]
 
-    def compose(self) -> ComposeResult:
-        bar = Bar(classes="title")
-        bar.set_line((("Manual", Role.STRONG), (" · enter opens a page, :help TOPIC too", Role.PLAIN)))
-        yield bar
+    def parts(self) -> ComposeResult:
+        self.title_bar.set_line(
+            (("Manual", Role.STRONG), (" · enter opens a page, :help TOPIC too", Role.PLAIN))
+        )
         listing = Listing(classes="text")
-        listing.set_items([_item(each) for each in pages()])
+        listing.set_items([_item(each.topic, each.title) for each in pages()])
         yield listing
-        yield KeyLine()
 
     @on(Listing.Chosen)
     def _chosen(self, event: Listing.Chosen) -> None:
         event.stop()
-        self.app.push_screen(PageScreen(page(event.key)))
+        self.app.push_screen(PageScreen(event.key))
 
 
-class PageScreen(Screen[None]):
+class PageScreen(Page):
     """One page, scrolled to ``section``. Links work with the mouse."""
 
     CSS_PATH = "../styles/manual.tcss"
@@ -58,18 +55,15 @@ class PageScreen(Screen[None]):
         keys.COMMAND,
     ]
 
-    def __init__(self, shown: Page, section: str = "") -> None:
+    def __init__(self, topic: str, section: str = "") -> None:
         super().__init__()
-        self.page, self.section = shown, section
+        self.page, self.section = page(topic), section
 
-    def compose(self) -> ComposeResult:
-        bar = Bar(classes="title")
-        notice = NOTICE if is_read_only(self) else ()
-        bar.set_line((("Manual", Role.STRONG), (f" · {self.page.topic}", Role.PLAIN), *notice))
-        yield bar
+    def parts(self) -> ComposeResult:
+        notice = NOTICE if self.app.cluster.read_only else ()
+        self.title_bar.set_line((("Manual", Role.STRONG), (f" · {self.page.topic}", Role.PLAIN), *notice))
         with VerticalScroll():
             yield PageText(self.page.text)
-        yield KeyLine()
 
     def action_scroll(self, where: str) -> None:
         getattr(self.query_one(VerticalScroll), f"action_scroll_{where}")()
@@ -90,7 +84,7 @@ class PageScreen(Screen[None]):
             return
         topic, _, section = event.link.partition("#")
         if topic:
-            self.app.push_screen(PageScreen(page(topic), section))
+            self.app.push_screen(PageScreen(topic, section))
         else:
             self._go_to(section)
 
@@ -99,6 +93,6 @@ class PageScreen(Screen[None]):
         self.query_one(VerticalScroll).scroll_to(y=line, animate=False)
 
 
-def _item(shown: Page) -> Item:
-    line = ((fit(shown.topic, 14), Role.KEY), (shown.title, Role.PLAIN))
-    return Item(shown.topic, (Paragraph(line, 14),))
+def _item(topic: str, title: str) -> Item:
+    line = ((fit(topic, 14), Role.KEY), (title, Role.PLAIN))
+    return Item(topic, (Paragraph(line, 14),))

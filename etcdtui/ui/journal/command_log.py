@@ -3,27 +3,22 @@
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING, ClassVar, cast
+from typing import ClassVar
 
 from textual import on
 from textual.app import ComposeResult
 from textual.binding import BindingType
-from textual.screen import Screen
 
 from etcdtui.monitoring.command_log import CommandRecord
 from etcdtui.text import age, clean, clean_lines, counted
 from etcdtui.ui import bindings as keys
 from etcdtui.ui.documents.document import Document, DocumentScreen
-from etcdtui.ui.ports import ClusterPort
+from etcdtui.ui.page import Page
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, wrap
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.footer import KeyLine
 from etcdtui.ui.widgets.table import Column, Table
-
-if TYPE_CHECKING:
-    from etcdtui.ui.app import EtcdTui
 
 
 class LogTable(Table[CommandRecord]):
@@ -41,25 +36,21 @@ class LogTable(Table[CommandRecord]):
         return str(row.number)
 
 
-class LogScreen(Screen[None]):
+class LogScreen(Page):
     """Follows the log; a failure of the selected command is explained below."""
 
     AUTO_FOCUS = "#log"
     BINDINGS: ClassVar[list[BindingType]] = [keys.ALL, keys.BACK, keys.COPY, keys.HELP, keys.COMMAND]
 
-    def __init__(self, cluster: ClusterPort) -> None:
+    def __init__(self) -> None:
         super().__init__()
-        self.cluster = cluster
         self.table = LogTable()
-        self.title_bar, self.reason = Bar(classes="title"), Bar(classes="said", most=4)
+        self.reason = Bar(classes="said", most=4)
         self._all = False
         self._shown: tuple[CommandRecord, ...] | None = None
 
-    def compose(self) -> ComposeResult:
-        yield self.title_bar
-        yield self.table
-        yield self.reason
-        yield KeyLine()
+    def parts(self) -> ComposeResult:
+        return self.table, self.reason
 
     def on_mount(self) -> None:
         self.reason.set_line(())
@@ -69,7 +60,7 @@ class LogScreen(Screen[None]):
         self._read()
 
     def _read(self) -> None:
-        logged = self.cluster.command_log()
+        logged = self.app.cluster.command_log()
         records = tuple(record for record in logged if self._all or not record.reads)
         if records == self._shown:
             return
@@ -104,14 +95,12 @@ class LogScreen(Screen[None]):
     def _chosen(self, event: Table.Chosen) -> None:
         event.stop()
         number, first = int(event.key), self.table.current
-        state = cast("EtcdTui", self.app).state
 
         def document(_: ScreenState) -> Document | None:
-            found = next((r for r in self.cluster.command_log() if r.number == number), first)
+            found = next((r for r in self.app.cluster.command_log() if r.number == number), first)
             return _document(found) if found else None
 
-        if state is not None:
-            self.app.push_screen(DocumentScreen(document, state))
+        self.app.push_screen(DocumentScreen(document))
 
 
 def _document(record: CommandRecord) -> Document:

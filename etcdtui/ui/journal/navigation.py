@@ -1,4 +1,4 @@
-"""Opens the journal, the comparison of key hashes, and the incident export."""
+"""Opens the journal, the command log, and the incident export."""
 
 from __future__ import annotations
 
@@ -8,24 +8,22 @@ from typing import TYPE_CHECKING
 from etcdtui.errors import EtcdTuiError
 from etcdtui.text import clean, clean_lines
 from etcdtui.ui.background import in_background
+from etcdtui.ui.base import BaseApp
+from etcdtui.ui.documents.document import Document, DocumentScreen
 from etcdtui.ui.rendering.styled_text import Paragraph, Role, plain
 
 if TYPE_CHECKING:
     from etcdtui.model.findings.finding import Finding
     from etcdtui.procedures.reports.incident import Timeline
-    from etcdtui.ui.app import EtcdTui
-    from etcdtui.ui.documents.document import Document
 
 
-class JournalActions:
-    """Belongs to the app. Never blocks."""
+class JournalActions(BaseApp):
+    """Never block."""
 
-    def __init__(self, app: EtcdTui) -> None:
-        self.app = app
-        self._timeline: Timeline | None = None
-        self._writing = False
+    _timeline: Timeline | None = None
+    _exporting = False
 
-    def take(self, at: float, findings: tuple[Finding, ...]) -> None:
+    def extend_timeline(self, at: float, findings: tuple[Finding, ...]) -> None:
         """Add the present findings to the incident timeline; ``at`` is epoch seconds."""
         if self._timeline is None:
             from etcdtui.procedures.reports.incident import Timeline
@@ -33,53 +31,52 @@ class JournalActions:
             self._timeline = Timeline()
         self._timeline.take(at, findings)
 
-    def hashes(self) -> None:
-        from etcdtui.ui.members.key_hashes import HashesScreen
-
-        if not isinstance(self.app.screen, HashesScreen):
-            self.app.push_screen(HashesScreen(self.app.control.procedures.compare_hashes, self.app.clock))
-
-    def journal(self) -> None:
+    def action_journal(self) -> None:
         from etcdtui.ui.journal.screen import JournalScreen
 
-        if not isinstance(self.app.screen, JournalScreen):
-            self.app.push_screen(JournalScreen(self.app.control.procedures.runs))
+        self.open_once(JournalScreen)
 
-    def export(self) -> None:
+    def action_log(self) -> None:
+        from etcdtui.ui.journal.command_log import LogScreen
+
+        self.open_once(LogScreen)
+
+    def action_export(self) -> None:
         """Write an incident report, then show it with its path."""
         from etcdtui.procedures.reports.incident import Incident
 
-        app, procedures, timeline = self.app, self.app.control.procedures, self._timeline
+        procedures, timeline = self.procedures, self._timeline
         if timeline is None:
-            app.notify("Nothing to export yet: the first answers are missing.", timeout=4, markup=False)
-        if timeline is None or self._writing:
+            self.notify("Nothing to export yet: the first answers are missing.", timeout=4, markup=False)
+        if timeline is None or self._exporting:
             return
-        now = app.look()
+        now = self.look()
         incident = Incident(
             now.view,
             now.health,
             now.findings,
             timeline.happenings,
-            tuple(app.cluster.command_log()),
+            tuple(self.cluster.command_log()),
             now.view.now if timeline.since is None else timeline.since,
             timeline.forgotten,
         )
-        self._writing = True
+        self._exporting = True
         in_background(
-            app, lambda: _kept(procedures.keep_incident(incident)), self._kept, self._failed, name="export"
+            self,
+            lambda: _kept(procedures.keep_incident(incident)),
+            self._exported,
+            self._not_exported,
+            name="export",
         )
 
-    def _kept(self, kept: tuple[Path, str]) -> None:
-        from etcdtui.ui.documents.document import DocumentScreen
-
-        self._writing = False
+    def _exported(self, kept: tuple[Path, str]) -> None:
+        self._exporting = False
         document = incident_document(*kept)
-        if self.app.state is not None:
-            self.app.push_screen(DocumentScreen(lambda _: document, self.app.state))
+        self.push_screen(DocumentScreen(lambda _: document))
 
-    def _failed(self, error: EtcdTuiError) -> None:
-        self._writing = False
-        self.app.tell(error)
+    def _not_exported(self, error: EtcdTuiError) -> None:
+        self._exporting = False
+        self.tell(error)
 
 
 def _kept(path: Path) -> tuple[Path, str]:
@@ -90,8 +87,6 @@ def _kept(path: Path) -> tuple[Path, str]:
 
 
 def incident_document(path: Path, text: str) -> Document:
-    from etcdtui.ui.documents.document import Document
-
     head = [
         Paragraph((("✓ ", Role.GOOD), (f"Written to {clean(str(path), 1000)}", Role.STRONG)), 2),
         Paragraph(

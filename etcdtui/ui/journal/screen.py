@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, ClassVar, cast
+from typing import ClassVar
 
 from textual import on
 from textual.app import ComposeResult
 from textual.binding import BindingType
-from textual.screen import Screen
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.procedures.journal.reader import RunRecord
@@ -20,16 +19,13 @@ from etcdtui.text import age, clean, counted
 from etcdtui.ui import bindings as keys
 from etcdtui.ui.background import in_background
 from etcdtui.ui.documents.document import Document, DocumentScreen
-from etcdtui.ui.read_only import is_read_only
+from etcdtui.ui.messages import UndoWanted
+from etcdtui.ui.page import Page
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, plain, wrap
 from etcdtui.ui.rendering.symbols import ENDING
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.footer import KeyLine
 from etcdtui.ui.widgets.table import Column, Table
-
-if TYPE_CHECKING:
-    from etcdtui.ui.app import EtcdTui
 
 OTHER = {
     "running": ("●", Role.ADVICE),
@@ -73,8 +69,8 @@ class JournalTable(Table[Row]):
         return row.run.id
 
 
-class JournalScreen(Screen[None]):
-    """Reads the journal when opened, when resumed, and on r. ``read`` may block."""
+class JournalScreen(Page):
+    """Reads the journal when opened, when resumed, and on r."""
 
     AUTO_FOCUS = "#journal"
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -87,18 +83,14 @@ class JournalScreen(Screen[None]):
         keys.COMMAND,
     ]
 
-    def __init__(self, read: Callable[[], Sequence[RunRecord]]) -> None:
+    def __init__(self) -> None:
         super().__init__()
-        self._read = read
         self._reading = False
         self.table = JournalTable()
-        self.title_bar, self.said = Bar(classes="title"), Bar(classes="said", most=6)
+        self.said = Bar(classes="said", most=6)
 
-    def compose(self) -> ComposeResult:
-        yield self.title_bar
-        yield self.table
-        yield self.said
-        yield KeyLine()
+    def parts(self) -> ComposeResult:
+        return self.table, self.said
 
     def on_mount(self) -> None:
         self.said.set_line(())
@@ -110,30 +102,36 @@ class JournalScreen(Screen[None]):
     def action_again(self) -> None:
         if not self._reading:
             self._reading = True
-            in_background(self.app, self._rows, self._came, self._failed, name="journal")
+            runs = self.app.procedures.runs
+            in_background(
+                self.app,
+                lambda: [Row(run, how(run)) for run in runs()],
+                self._came,
+                self._failed,
+                name="journal",
+            )
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         if action == "put_back":
             row = self.table.current
             return (
-                row is not None and row.run.kind in ("restore", "quorum-restore") and not is_read_only(self)
+                row is not None
+                and row.run.kind in ("restore", "quorum-restore")
+                and not self.app.refuses(action)
             )
         return True
 
     def action_put_back(self) -> None:
         row = self.table.current
         if row is not None:
-            cast("EtcdTui", self.app).restore_actions.put_back(row.run.id)
+            self.app.post_message(UndoWanted(row.run.id))
 
     def action_copy(self) -> None:
         row = self.table.current
         copy_text(self, "\n".join(self._in_full(row.run)) if row else "", row.run.title if row else "")
 
     def _in_full(self, run: RunRecord) -> list[str]:
-        return in_full(run, read_only=is_read_only(self))
-
-    def _rows(self) -> list[Row]:
-        return [Row(run, how(run)) for run in self._read()]
+        return in_full(run, read_only=self.app.cluster.read_only)
 
     def _came(self, rows: list[Row]) -> None:
         self._reading = False
@@ -146,7 +144,7 @@ class JournalScreen(Screen[None]):
 
     def _failed(self, error: EtcdTuiError) -> None:
         self._reading = False
-        cast("EtcdTui", self.app).tell(error)
+        self.app.tell(error)
 
     @on(Table.Moved)
     def _explain(self) -> None:
@@ -157,10 +155,9 @@ class JournalScreen(Screen[None]):
     @on(Table.Chosen)
     def _chosen(self, event: Table.Chosen) -> None:
         event.stop()
-        row, state = self.table.current, cast("EtcdTui", self.app).state
-        if row is not None and state is not None:
+        if row := self.table.current:
             document = run_document(row, self._in_full(row.run))
-            self.app.push_screen(DocumentScreen(lambda _: document, state))
+            self.app.push_screen(DocumentScreen(lambda _: document))
 
 
 def run_document(row: Row, lines: Sequence[str]) -> Document:

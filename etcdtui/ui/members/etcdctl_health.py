@@ -6,9 +6,9 @@ from collections.abc import Callable
 
 from etcdtui.text import age, clean, clean_lines
 from etcdtui.ui.documents.background_document import AskedScreen, waiting
-from etcdtui.ui.ports import ClusterPort
 from etcdtui.ui.rendering.document_rows import failure
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted, plain
+from etcdtui.ui.widgets.clipboard import copy_text
 
 EXPLANATION = "“took” includes connecting: no latency of etcd."
 
@@ -16,16 +16,16 @@ EXPLANATION = "“took” includes connecting: no latency of etcd."
 class HealthScreen(AskedScreen[tuple[str, str, str]]):
     """The result is the host, the command lines, and their output."""
 
-    def __init__(self, cluster: ClusterPort, clock: Callable[[], float]) -> None:
-        super().__init__(cluster.canonical_health, clock, "health")
+    def question(self) -> Callable[[], tuple[str, str, str]]:
+        return self.app.cluster.canonical_health
 
-    def copied(self) -> tuple[str, str]:
+    def action_copy(self) -> None:
         text = "\n".join(self.found[1:]) if self.found else self.body.text
-        return text, "The command and its output."
+        copy_text(self, text, "The command and its output.")
 
     def title_line(self) -> Line:
         if self.ended is None:
-            state = f"running for {age(self.clock() - self.began)}"
+            state = f"running for {age(self.app.clock() - self.began)}"
         else:
             state = f"took {self.ended - self.began:.1f} s altogether"
         where = f" on {clean(self.found[0], 100)}" if self.found else ""

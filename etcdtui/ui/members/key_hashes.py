@@ -25,14 +25,14 @@ LOOKS = {
 class HashesScreen(AskedScreen[Comparison]):
     """Queries all voters."""
 
-    def __init__(self, compare: Callable[[], Comparison], clock: Callable[[], float]) -> None:
-        super().__init__(compare, clock, "hashes")
+    def question(self) -> Callable[[], Comparison]:
+        return self.app.procedures.compare_hashes
 
     def title_line(self) -> Line:
         if self.ended is None:
-            state = f"asking all members for {age(self.clock() - self.began)}"
+            state = f"asking all members for {age(self.app.clock() - self.began)}"
         else:
-            since = self.clock() - self.ended
+            since = self.app.clock() - self.ended
             state = "live" if since < 1 else f"{age(since)} ago"
         return ("Hashes of the keys", Role.STRONG), (f" · {state}", Role.PLAIN)
 

@@ -3,37 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.replace.judgement import Judgement, Standing
 from etcdtui.text import clean, listed
+from etcdtui.ui.documents.document import Document
 from etcdtui.ui.read_only import HOW
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, wrap
+from etcdtui.ui.screen_state import Mark, ScreenState
 
 if TYPE_CHECKING:
     from etcdtui.model.diagnosis.probe import Probe
-    from etcdtui.ui.documents.document import Document
-    from etcdtui.ui.screen_state import ScreenState
 
 SIGN = "x"  # before a marked member's name
 NAME = 60  # longest name, in characters
 REASON = 1200  # longest verdict, in characters
 EVERY = 20.0  # seconds between examinations of a marked member
-
-
-@dataclass(frozen=True, slots=True)
-class Mark:
-    """A marked member with its present judgement."""
-
-    member_id: int
-    name: str
-    judgement: Judgement
-
-    @property
-    def word(self) -> str:
-        return self.judgement.standing.value
 
 
 class Marks:
@@ -171,8 +157,6 @@ def _by_word(marks: Sequence[Mark]) -> dict[str, list[Mark]]:
 
 def marks_document(state: ScreenState) -> Document:
     """All verdicts in full."""
-    from etcdtui.ui.documents.document import Document
-
     out: list[Paragraph] = []
     for mark in state.marks:
         judged = mark.judgement

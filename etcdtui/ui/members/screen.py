@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from enum import Enum
-from typing import TYPE_CHECKING, ClassVar, cast
+from typing import ClassVar
 
 from textual import events
 from textual.binding import BindingType
@@ -20,18 +19,14 @@ from etcdtui.ui.background import CallEnded, in_background
 from etcdtui.ui.documents.document import Document, DocumentScreen
 from etcdtui.ui.members.details import member_document
 from etcdtui.ui.members.diagnosis_text import examined, log_lines
-from etcdtui.ui.ports import ClusterPort
-from etcdtui.ui.read_only import explain_key, refuses
+from etcdtui.ui.messages import ReplaceWanted
+from etcdtui.ui.procedure import requests
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.clipboard import copy_text
 
 EVERY = 20.0  # seconds between repeated examinations
 STALE = 6.0  # seconds after which partial results of a repetition replace the previous verdict
-
-
-if TYPE_CHECKING:
-    from etcdtui.ui.actions import VerbActions
 
 
 class Part(Enum):
@@ -43,7 +38,7 @@ class Part(Enum):
 
 
 class MemberScreen(DocumentScreen, inherit_bindings=False):
-    """Examines the member when opened, on ``r``, and periodically. ``clock`` is monotonic."""
+    """Examines the member when opened, on ``r``, and periodically."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
         *keys.MEMBER,  # what helps comes first in the footer
@@ -54,21 +49,14 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         *keys.ADVISED,
     ]
 
-    def __init__(
-        self,
-        cluster: ClusterPort,
-        member_id: int,
-        state: ScreenState,
-        clock: Callable[[], float],
-        part: Part = Part.DIAGNOSIS,
-    ) -> None:
-        super().__init__(self._document, state)
+    def __init__(self, member_id: int, state: ScreenState, part: Part = Part.DIAGNOSIS) -> None:
+        super().__init__(self._document)
         self.part = part
-        self.cluster, self.member_id, self.clock = cluster, member_id, clock
+        self.member_id = member_id
         self._state = state
         self._probe: Probe | None = None  # the displayed one
         self._part: Probe | None = None  # partial results of a repetition
-        self._began = clock()
+        self._began = self.app.clock()
         self._ended: float | None = None  # None while an examination is running
         self._responded = self._responds(state)  # when the examination started
         self._error: EtcdTuiError | None = None
@@ -81,13 +69,13 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
     def on_screen_resume(self) -> None:
         """Drop a verdict from before another screen: a repair there may have ended its cause, or replaced
         the member."""
-        state = cast("VerbActions", self.app).state
+        state = self.app.state
         members = state.health.members if state is not None else ()
         if self._ended is not None and members and all(r.member.id != self.member_id for r in members):
             if self.is_active:
                 self.app.pop_screen()
             return
-        if self._ended is not None and self.clock() - self._ended >= STALE:
+        if self._ended is not None and self.app.clock() - self._ended >= STALE:
             self._probe = None
             self._examine()
 
@@ -100,16 +88,13 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
             self._examine()
 
     def action_fix(self) -> None:
-        cast("VerbActions", self.app).action_fix(f"{self.member_id:x}")
+        self.app.control.plan(lambda: requests.repair(self.member_id))
 
     def action_replace(self) -> None:
-        cast("VerbActions", self.app).replace_member(self.member_id)
-
-    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        return not (refuses(action) and self.cluster.read_only)
+        self.app.post_message(ReplaceWanted(self.member_id))
 
     def on_key(self, event: events.Key) -> None:
-        explain_key(self, event, keys.MEMBER)
+        self.explain_key(event, keys.MEMBER)
 
     def action_show(self, part: str) -> None:
         """Show a part; the same key returns to the diagnosis."""
@@ -132,7 +117,7 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
 
     def show_state(self, state: ScreenState) -> None:
         """The diagnosis is of now, even if the dashboard is paused."""
-        self._state = state = state if state.held is None else cast("VerbActions", self.app).look()
+        self._state = state = state if state.held is None else self.app.look()
         if not self.running and self._responds(state) != self._responded:
             self._probe = None  # the member stopped or returned: the former verdict is wrong
             self._examine()
@@ -146,17 +131,17 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
     def _tick(self) -> None:
         if not (self.is_active or isinstance(self.app.screen, ModalScreen)):
             return  # covered by another page: no host is asked
-        if self._ended is not None and self.clock() - self._ended >= EVERY:
+        if self._ended is not None and self.app.clock() - self._ended >= EVERY:
             self._examine()
             return
-        if self._part is not None and self.clock() - self._began >= STALE:
+        if self._part is not None and self.app.clock() - self._began >= STALE:
             self._probe = self._part
         self._show()
 
     def _examine(self) -> None:
-        self._began, self._ended, self._error, self._part = self.clock(), None, None, None
+        self._began, self._ended, self._error, self._part = self.app.clock(), None, None, None
         self._responded = self._responds(self._state)
-        app, cluster, member_id = self.app, self.cluster, self.member_id
+        app, cluster, member_id = self.app, self.app.cluster, self.member_id
 
         def hear(probe: Probe) -> None:  # called from any thread
             app.post_message(CallEnded(lambda: self._heard(probe)))
@@ -177,11 +162,11 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
             self._show()
 
     def _answered(self, probe: Probe) -> None:
-        self._probe, self._part, self._ended = probe, None, self.clock()
+        self._probe, self._part, self._ended = probe, None, self.app.clock()
         self._show()
 
     def _failed(self, error: EtcdTuiError) -> None:
-        self._error, self._ended = error, self.clock()
+        self._error, self._ended = error, self.app.clock()
         self._show()
 
     def _show(self) -> None:
@@ -203,7 +188,7 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
                 paragraphs = list(known.paragraphs)
             case _:
                 quorum = state.health.level is not Level.NO_QUORUM
-                told = examined(seen, read_only=self.cluster.read_only, quorum=quorum)
+                told = examined(seen, read_only=self.app.cluster.read_only, quorum=quorum)
                 paragraphs = [*self._trouble(), *told]
         return Document((*title, (f"  {self._progress()}", Role.MUTED)), tuple(paragraphs))
 
@@ -212,8 +197,8 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
 
     def _progress(self) -> str:
         if self._ended is None:
-            return f"checking for {age(self.clock() - self._began)}"
-        return f"checked {age(self.clock() - self._ended)} ago"
+            return f"checking for {age(self.app.clock() - self._began)}"
+        return f"checked {age(self.app.clock() - self._ended)} ago"
 
     def _trouble(self) -> list[Paragraph]:
         if self._error is None:

@@ -6,22 +6,22 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.procedures.engine.procedure import Event, Procedure, StepChanged, UserAnswer
 from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.ui.background import in_background
-from etcdtui.ui.messages import ProcedureMoved
-from etcdtui.ui.ports import EngineHandle, Interrupted, ProcedurePort
-from etcdtui.ui.procedure import requests
+from etcdtui.ui.base import BaseApp
+from etcdtui.ui.dashboard.screen import DashboardScreen
+from etcdtui.ui.messages import ProcedureMoved, UndoWanted
+from etcdtui.ui.ports import EngineHandle, Interrupted
 from etcdtui.ui.procedure.run_state import ShownRun
 from etcdtui.ui.rendering.styled_text import Line, Role
 
 if TYPE_CHECKING:
     from etcdtui.model.findings.finding import Finding
     from etcdtui.procedures.planning import PlanRequest
-    from etcdtui.ui.app import EtcdTui
     from etcdtui.ui.procedure.screen import ProcedureScreen
 
 
@@ -31,8 +31,8 @@ SOON = 0.3  # seconds after which the user needs feedback to a key
 class Control:
     """Belongs to the app, not to a screen, because a run continues when its screen is closed."""
 
-    def __init__(self, app: EtcdTui, procedures: ProcedurePort[Any]) -> None:
-        self.app, self.procedures = app, procedures
+    def __init__(self, app: BaseApp, dashboard: DashboardScreen) -> None:
+        self.app, self.procedures, self.dashboard = app, app.procedures, dashboard
         self.run: ShownRun | None = None
         self._events: deque[tuple[ShownRun, Event]] = deque()  # filled from any thread
         self._planning = False
@@ -71,11 +71,6 @@ class Control:
         self.show()
         return True
 
-    def backup(self) -> None:
-        """Show the running procedure, or plan a backup."""
-        if not self.reopen():
-            self.plan(requests.backup)
-
     def plan(
         self, request: Callable[[], PlanRequest], then: Callable[[Procedure], Procedure] = lambda made: made
     ) -> None:
@@ -93,7 +88,7 @@ class Control:
         elif not self._planning:
             self._planning = True
             self._moved()
-            if self.app.screen is not self.app.dashboard:
+            if self.app.screen is not self.dashboard:
                 self.app.set_timer(SOON, self._say_that_it_plans)
             shown = partial(self._planned, past=past)
             in_background(self.app, plan, shown, self._not_planned, name=name)
@@ -122,7 +117,7 @@ class Control:
             screen.take(self.run)
         else:
             self.app.push_screen(ProcedureScreen(self.run))
-        self.app.dashboard.show_running(self.lines)
+        self.dashboard.show_running(self.lines)
 
     def start(self, run: ShownRun) -> None:
         """Start the plan, if it is the one that was shown."""
@@ -160,8 +155,8 @@ class Control:
                 run.handle.cancel()
             self._moved()
 
-    def drain(self) -> None:
-        """Apply the engine's queued events."""
+    def drain(self) -> bool:
+        """Apply the engine's queued events; returns True if they ended the run."""
         run = self.run
         ended = run is None or run.finished is not None
         while self._events:
@@ -172,10 +167,10 @@ class Control:
         if run is not None and run.finished is not None and not ended:
             self.app.cluster.refresh()
             self._unseen = not self._screen()
-            self.app.debts.look_again()
             if run.finished.ending is not Ending.DONE:
                 self._read_changes(run)
         self._moved()
+        return not ended and run is not None and run.finished is not None
 
     def ask_about_interrupted(self, *, wanted: bool = False) -> None:
         """Ask about interrupted runs, at the start and on request."""
@@ -202,10 +197,6 @@ class Control:
             ),
             lambda choice: leave() if choice == "leave" else None,
         )
-
-    def close(self) -> None:
-        """Called before the connections close, so that the engine can record that it stopped following."""
-        self.procedures.close()
 
     def _read_changes(self, run: ShownRun) -> None:
         """Read the remaining changes of an unfinished restore from its record."""
@@ -260,7 +251,7 @@ class Control:
         screen = self._screen()
         if screen is not None:
             screen.show_run()
-        self.app.dashboard.show_running(self.lines)
+        self.dashboard.show_running(self.lines)
 
     def _screen(self) -> ProcedureScreen | None:
         from etcdtui.ui.procedure.screen import ProcedureScreen
@@ -276,8 +267,7 @@ class Control:
         if self._wanted and not runs:
             self.app.notify("No interrupted procedure.", timeout=4, markup=False)
         self._wanted = False
-        self.ask_about_the_next()
-        self.app.debts.ask()  # these questions come next, and may trigger nothing for a while
+        self.app.update_state()  # asks about them, or about what comes next
 
     def ask_about_the_next(self) -> None:
         """Ask about the first interrupted run when nothing else is active; the
@@ -311,7 +301,7 @@ class Control:
             elif choice == "abandon":
                 self._abandon(first, rest)
             elif choice == "put-back":
-                self.app.restore_actions.put_back(first.id)
+                self.app.post_message(UndoWanted(first.id))
             else:
                 self._interrupted(rest)
 

@@ -4,23 +4,19 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from textual.app import ComposeResult
 from textual.binding import BindingType
-from textual.screen import Screen
 
 from etcdtui.procedures.engine.phases import Phase
 from etcdtui.procedures.engine.procedure import Step
 from etcdtui.procedures.states import Action, GateKind
 from etcdtui.text import age, clean
 from etcdtui.ui import bindings as keys
+from etcdtui.ui.page import TextPage
 from etcdtui.ui.procedure.facts import command_of
 from etcdtui.ui.procedure.run_state import ShownRun
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.rendering.symbols import STEP, sign_of
-from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.footer import KeyLine
-from etcdtui.ui.widgets.text_view import Lines
 
 OUTPUT = 200  # last lines of output that are shown
 LABEL = 9  # width of a label, in cells
@@ -83,22 +79,14 @@ def _labelled(label: str, words: str, role: Role = Role.PLAIN) -> Paragraph:
     return Paragraph(((f"  {label:<{LABEL}}", Role.MUTED), (words, role)), LABEL + 2)
 
 
-class DetailsScreen(Screen[None]):
+class DetailsScreen(TextPage):
     """One phase, updated while it runs."""
 
-    AUTO_FOCUS = "#text"
     BINDINGS: ClassVar[list[BindingType]] = [keys.COPY, keys.BACK, keys.HELP_HIDDEN]
 
     def __init__(self, run: ShownRun, phase: Phase) -> None:
         super().__init__()
         self._run, self._phase = run, phase
-        self.title_bar = Bar(classes="title", most=2)
-        self.body = Lines(id="text", classes="text")
-
-    def compose(self) -> ComposeResult:
-        yield self.title_bar
-        yield self.body
-        yield KeyLine()
 
     def on_mount(self) -> None:
         self.show()

@@ -8,18 +8,19 @@ from typing import TYPE_CHECKING
 from etcdtui.model.cluster.view import FRESH_API
 from etcdtui.monitoring.readiness import begun
 from etcdtui.ui.background import in_background
+from etcdtui.ui.base import BaseApp
 from etcdtui.ui.procedure import requests
+from etcdtui.ui.procedure.controller import Control
 
 if TYPE_CHECKING:
     from etcdtui.procedures.replace.guard_debt import GuardReminder
-    from etcdtui.ui.app import EtcdTui
 
 
 class GuardReminders:
     """Belongs to the app. Asks after resumable runs, because those turn the guard on themselves."""
 
-    def __init__(self, app: EtcdTui) -> None:
-        self.app = app
+    def __init__(self, app: BaseApp, control: Control) -> None:
+        self.app, self.control = app, control
         self._due = True  # the question is still due
         self._wanted = False  # requested by the user, who also needs to know if there is none
 
@@ -34,13 +35,13 @@ class GuardReminders:
 
     def ask(self) -> None:
         """Ask when nothing else is active, and the API has had time to show whether the guard is off."""
-        idle = self.app.control.idle and not self.app.busy
+        idle = self.control.idle and not self.app.busy
         if self._due and idle and begun(self.app.cluster.view()):
             self._read()
 
     def _read(self) -> None:
         self._due = False
-        in_background(self.app, self.app.control.procedures.debts, self._told, self.app.tell, name="debts")
+        in_background(self.app, self.app.procedures.debts, self._told, self.app.tell, name="debts")
 
     def _told(self, debts: Sequence[GuardReminder]) -> None:
         from etcdtui.procedures.replace.guard_debt import back_on, by_others
@@ -57,7 +58,7 @@ class GuardReminders:
                 told = "is on" if known else "cannot be checked: the API is not responding"
                 self.app.notify(f"The quorum guard {told}.", timeout=4, markup=False)
             return
-        if not wanted and (self.app.busy or not self.app.control.idle):
+        if not wanted and (self.app.busy or not self.control.idle):
             self._due = True
             return
         debt = debts[0]  # turning the guard on settles all of them
@@ -74,7 +75,7 @@ class GuardReminders:
 
         def chosen(choice: str | None) -> None:
             if choice == "pay":
-                self.app.control.plan(lambda: requests.turn_guard_on(debt))
+                self.control.plan(lambda: requests.turn_guard_on(debt))
             else:
                 self.app.notify(":debts asks again.", timeout=4, markup=False)
 

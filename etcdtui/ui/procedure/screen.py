@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, ClassVar, cast
+from typing import TYPE_CHECKING, ClassVar
 
 from textual import on
 from textual.app import ComposeResult
 from textual.binding import BindingType
-from textual.screen import Screen
 from textual.widgets import Input
 
 from etcdtui.procedures.engine.phases import Phase
@@ -17,7 +16,7 @@ from etcdtui.procedures.states import Choice, GateKind
 from etcdtui.text import clean
 from etcdtui.ui import bindings as keys
 from etcdtui.ui.dialogs.question import AskScreen, Option
-from etcdtui.ui.messages import CancelWanted, StartWanted
+from etcdtui.ui.page import Page
 from etcdtui.ui.procedure.banner import banner, kind_of_banner, title
 from etcdtui.ui.procedure.details import DetailsScreen, output
 from etcdtui.ui.procedure.facts import STILL, copied, facts
@@ -26,7 +25,6 @@ from etcdtui.ui.procedure.steps import rows
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.footer import KeyLine
 from etcdtui.ui.widgets.item_list import Listing
 from etcdtui.ui.widgets.key_debounce import SETTLE
 from etcdtui.ui.widgets.text_view import Lines
@@ -34,7 +32,6 @@ from etcdtui.ui.widgets.text_view import Lines
 if TYPE_CHECKING:
     from textual.binding import ActiveBinding
 
-    from etcdtui.ui.app import EtcdTui
 
 NEW_PLAN = "This plan has just come up. Read it, then press enter."
 NEW_QUESTION = "The checks have just ended. Read what they found, then press enter."
@@ -61,7 +58,7 @@ class StepList(Listing):
         self.styles.max_height = len(self._wrapped)
 
 
-class ProcedureScreen(Screen[None]):
+class ProcedureScreen(Page):
     """Renders a run; answers go to the app's controller. Can be closed and reopened at any time."""
 
     CSS_PATH = "../styles/procedure.tcss"
@@ -71,7 +68,7 @@ class ProcedureScreen(Screen[None]):
     def __init__(self, run: ShownRun) -> None:
         super().__init__()
         self.run = run
-        self.title_bar, self.banner = Bar(id="title", most=2), Bar(id="banner", most=9)
+        self.banner = Bar(id="banner", most=9)
         self.facts = Bar(id="facts", most=16)
         self.typed = Input(id="typed", compact=True)
         self.steps, self.output = StepList(self), Lines(id="output", follow=True)
@@ -83,14 +80,8 @@ class ProcedureScreen(Screen[None]):
         self._allowed: object = None  # state that the visible keys were derived from
         self._shown_at = 0.0  # time at which this plan appeared, by the run's clock
 
-    def compose(self) -> ComposeResult:
-        yield self.title_bar
-        yield self.banner
-        yield self.facts
-        yield self.typed
-        yield self.steps
-        yield self.output
-        yield KeyLine()
+    def parts(self) -> ComposeResult:
+        return self.banner, self.facts, self.typed, self.steps, self.output
 
     def on_mount(self) -> None:
         self.typed.display = False
@@ -228,7 +219,7 @@ class ProcedureScreen(Screen[None]):
             # a question that has just appeared.
             if self.run.clock() - self._shown_at >= SETTLE:
                 self._said = ""
-                self.post_message(StartWanted(self.run))
+                self.app.control.start(self.run)
             else:
                 self._say(NEW_PLAN)
         elif self.run.ahead.kind is not GateKind.NONE:
@@ -253,11 +244,10 @@ class ProcedureScreen(Screen[None]):
 
     def action_cancel(self) -> None:
         run, step = self.run, self.run.current
-        wanted = CancelWanted(run, step.key if step else "")
 
         def answered(choice: str | None) -> None:
             if choice == "cancel":
-                self.post_message(wanted)
+                self.app.control.cancel(run, step.key if step else "")
 
         noun = self.run.procedure.noun
         sentence = (step.cancel if step is not None else "") or "What is done stays as it is."
@@ -333,4 +323,4 @@ class ProcedureScreen(Screen[None]):
             self._say(NEW_QUESTION)
             return
         self._reasoning, self._said = None, ""
-        cast("EtcdTui", self.app).control.answer(UserAnswer(choice, text, step.key))
+        self.app.control.answer(UserAnswer(choice, text, step.key))

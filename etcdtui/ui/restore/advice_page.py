@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from functools import partial
 from typing import ClassVar
 
@@ -12,7 +11,7 @@ from textual.binding import BindingType
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.advice.restore import Alternative, AlternativeKind
 from etcdtui.procedures.restore.options import Offer
-from etcdtui.procedures.restore.survey_data import Hear, SurveyProgress
+from etcdtui.procedures.restore.survey_data import SurveyProgress
 from etcdtui.procedures.restore.text import advice_lines
 from etcdtui.ui import bindings as keys
 from etcdtui.ui.background import in_background
@@ -22,7 +21,6 @@ from etcdtui.ui.restore.base_page import Found, RestorePage
 from etcdtui.ui.restore.text import advice, copied, looking
 from etcdtui.ui.widgets.background_task import EVERY
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.footer import KeyLine
 from etcdtui.ui.widgets.text_view import Lines
 
 
@@ -33,9 +31,8 @@ class RestoreScreen(RestorePage):
     AUTO_FOCUS = "#text"
     BINDINGS: ClassVar[list[BindingType]] = [*keys.RESTORE, *keys.PAGE]
 
-    def __init__(self, look: Callable[[Hear], Offer]) -> None:
+    def __init__(self) -> None:
         super().__init__()
-        self._look = look
         self._seen: dict[str, SurveyProgress] = {}  # filled by survey threads; replaced for every survey
         self._began = 0.0
         self._keys_wait: bool | None = None  # whether the visible keys are those of a running survey
@@ -43,11 +40,8 @@ class RestoreScreen(RestorePage):
         self._details = False
         self.body = Lines(id="text", classes="text")
 
-    def compose(self) -> ComposeResult:
-        yield self.title_bar
-        yield self.body
-        yield self.said
-        yield KeyLine()
+    def parts(self) -> ComposeResult:
+        return self.body, self.said
 
     def on_mount(self) -> None:
         self.said.set_line(())
@@ -91,7 +85,7 @@ class RestoreScreen(RestorePage):
     def action_replace(self) -> None:
         way = self._way(AlternativeKind.REPLACE)
         if way is not None and way.member_id is not None:
-            self.etcdtui.control.plan(partial(requests.replace, way.member_id, (way.member_id,)))
+            self.app.control.plan(partial(requests.replace, way.member_id, (way.member_id,)))
 
     def action_start(self) -> None:
         """Open the member's diagnosis, which says why it is stopped, and what to do."""
@@ -113,16 +107,16 @@ class RestoreScreen(RestorePage):
         return next((way for way in ways if way.kind is kind), None)
 
     def _begin(self) -> None:
-        self._began, self.found, self._error = self.etcdtui.clock(), None, None
+        self._began, self.found, self._error = self.app.clock(), None, None
         seen: dict[str, SurveyProgress] = {}
-        self._seen = seen
+        self._seen, procedures = seen, self.app.procedures
 
         def look() -> Offer:
-            return self._look(lambda one: seen.update({one.host: one}))
+            return procedures.offer_restore(lambda one: seen.update({one.host: one}))
 
         def came(offer: Offer) -> None:
             if self._seen is seen:
-                self.found = Found(offer, self.etcdtui.clock())
+                self.found = Found(offer, self.app.clock())
                 self._show()
 
         def failed(error: EtcdTuiError) -> None:
@@ -149,8 +143,8 @@ class RestoreScreen(RestorePage):
             self.body.set_paragraphs(())
             self.refuse(error)
         else:
-            hosts = [host.name for host in self.etcdtui.cluster.view().hosts]
-            self.body.set_paragraphs(looking(hosts, self._seen, self.etcdtui.clock() - self._began))
+            hosts = [host.name for host in self.app.cluster.view().hosts]
+            self.body.set_paragraphs(looking(hosts, self._seen, self.app.clock() - self._began))
             self.said.set_line(())
         if self.looking != self._keys_wait:
             self._keys_wait = self.looking

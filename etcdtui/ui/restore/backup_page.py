@@ -22,7 +22,6 @@ from etcdtui.ui.rendering.styled_text import Line, Role, wrap
 from etcdtui.ui.restore.base_page import Found, RestorePage
 from etcdtui.ui.restore.text import about_backup, behind, use_of
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.footer import KeyLine
 from etcdtui.ui.widgets.table import Column, Table
 from etcdtui.ui.widgets.text_view import Lines
 
@@ -67,13 +66,11 @@ class RestoreBackupScreen(RestorePage):
         self.table = OffersTable()
         self.beside = Lines(id="beside")  # details of the selected backup, if there is room
 
-    def compose(self) -> ComposeResult:
-        yield self.title_bar
+    def parts(self) -> ComposeResult:
         with Horizontal(classes="choice"):
             yield self.table
             yield self.beside
         yield self.said
-        yield KeyLine()
 
     def on_mount(self) -> None:
         self.table.set_rows(self.offer.backups)
@@ -85,7 +82,7 @@ class RestoreBackupScreen(RestorePage):
     def tell_age(self) -> None:
         """A backup that was verified or downloaded meanwhile can be chosen at once."""
         super().tell_age()
-        found, places = self.found, self.etcdtui.cluster.view().places
+        found, places = self.found, self.app.cluster.view().places
         before, self._listed = self._listed, [place.sets.value for place in places]
         if found is None or before is None or before == self._listed:
             return

@@ -4,21 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, ClassVar, cast
-
-from textual.screen import Screen
+from typing import TYPE_CHECKING, ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.restore.options import Offer
 from etcdtui.text import age
+from etcdtui.ui.page import Page
 from etcdtui.ui.restore.text import trail, trouble
 from etcdtui.ui.widgets.bar import Bar
 
 if TYPE_CHECKING:
     from etcdtui.procedures.planning import PlanRequest
     from etcdtui.procedures.restore.survey import Survey
-    from etcdtui.ui.app import EtcdTui
 
 
 FRESH = 600.0  # greatest age of a survey that a plan may use, seconds
@@ -32,7 +30,7 @@ class Found:
     at: float
 
 
-class RestorePage(Screen[None]):
+class RestorePage(Page):
     """``found`` is the survey's result; None while it runs. Esc goes one page back."""
 
     CSS_PATH = "../styles/restore.tcss"
@@ -43,29 +41,25 @@ class RestorePage(Screen[None]):
         super().__init__()
         self.found = found
         self.planned: Procedure | None = None  # the last plan made on this page
-        self.title_bar, self.said = Bar(classes="title", most=2), Bar(classes="said", most=7)
+        self.said = Bar(classes="said", most=7)
 
     def on_mount(self) -> None:  # Textual also calls the subclass's own on_mount
         self.set_interval(1.0, self.tell_age)
         self.tell_age()
 
     @property
-    def etcdtui(self) -> EtcdTui:
-        return cast("EtcdTui", self.app)
-
-    @property
     def since(self) -> float | None:
         """Seconds since the survey ended."""
-        return None if self.found is None else self.etcdtui.clock() - self.found.at
+        return None if self.found is None else self.app.clock() - self.found.at
 
     def tell_age(self) -> None:
         self.title_bar.set_line(trail(self.NUMBER, self.QUESTION, self.since))
 
     def on_screen_resume(self) -> None:
         """Close the pages once their plan has been started."""
-        run = self.etcdtui.control.run
+        run = self.app.control.run
         if self.planned is not None and run is not None and run.procedure is self.planned and run.started:
-            self.call_later(self.etcdtui.action_home)
+            self.call_later(self.app.action_home)
 
     def plan(self, request: Callable[[Survey], PlanRequest]) -> None:
         """Plan a restore from the survey and show it, unless the survey is too old."""
@@ -81,7 +75,7 @@ class RestorePage(Screen[None]):
             self.planned = made
             return made
 
-        self.etcdtui.control.plan(lambda: request(found.offer.looked), then=planned)
+        self.app.control.plan(lambda: request(found.offer.looked), then=planned)
 
     def refuse(self, error: EtcdTuiError) -> None:
         """Show the refusal on the page, so that the user can choose differently."""

@@ -22,7 +22,6 @@ from etcdtui.ui.rendering.styled_text import Role, plain, wrap
 from etcdtui.ui.restore.base_page import Found, RestorePage
 from etcdtui.ui.restore.text import copied, host_paragraphs
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.footer import KeyLine
 from etcdtui.ui.widgets.item_list import Item, Listing
 
 
@@ -43,11 +42,8 @@ class RestoreHostScreen(RestorePage):
         self.hosts: dict[str, HostOffer] = {one.name: one for one in hosts(found.offer.looked, chosen.backup)}
         self.listing = HostListing(id="hosts", classes="text", empty="No control plane host is known.")
 
-    def compose(self) -> ComposeResult:
-        yield self.title_bar
-        yield self.listing
-        yield self.said
-        yield KeyLine()
+    def parts(self) -> ComposeResult:
+        return self.listing, self.said
 
     def on_mount(self) -> None:
         self.listing.set_items([Item(one.name, host_paragraphs(one)) for one in self.hosts.values()])
@@ -74,7 +70,7 @@ class RestoreHostScreen(RestorePage):
 
     def action_export(self) -> None:
         """Save the whole plan with every step to a file that only its owner can read."""
-        procedures, found, host = self.etcdtui.control.procedures, self.found, self._current
+        procedures, found, host = self.app.procedures, self.found, self._current
         if found is None or host is None:
             return
         if host.refusal:

@@ -4,45 +4,50 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from textual import on
+
 from etcdtui.ui.background import in_background
+from etcdtui.ui.base import BaseApp
+from etcdtui.ui.messages import UndoWanted
 from etcdtui.ui.procedure import requests
+from etcdtui.ui.procedure.controller import Control
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from etcdtui.errors import EtcdTuiError
     from etcdtui.procedures.journal.reader import RunRecord
-    from etcdtui.ui.app import EtcdTui
 
 
-class RestoreActions:
-    """Belongs to the app. Never blocks."""
+class RestoreActions(BaseApp):
+    """Never block."""
 
-    def __init__(self, app: EtcdTui) -> None:
-        self.app = app
-        self._asking = False
+    control: Control
+    _seeking_undo = False
 
-    def begin(self) -> None:
+    def action_restore(self) -> None:
         """Open the first page; a running procedure takes precedence."""
         from etcdtui.ui.restore.advice_page import RestoreScreen
 
-        control = self.app.control
-        opened = next((page for page in self.app.screen_stack if isinstance(page, RestoreScreen)), None)
-        if control.running:
-            control.show()
+        opened = next((page for page in self.screen_stack if isinstance(page, RestoreScreen)), None)
+        if self.control.running:
+            self.control.show()
         elif opened is not None:
-            self.app.back_to(opened)
+            self.back_to(opened)
         else:
-            self.app.push_screen(RestoreScreen(control.procedures.offer_restore))
+            self.push_screen(RestoreScreen())
 
-    def put_back(self, run_id: str = "") -> None:
+    @on(UndoWanted)
+    def _undo_wanted(self, event: UndoWanted) -> None:
+        self.action_put_back(event.run_id)
+
+    def action_put_back(self, run_id: str = "") -> None:
         """Plan the undo of that run, or of the newest restore that can be undone."""
-        control = self.app.control
-        procedures = control.procedures
-        if control.running:
-            control.show()
-        elif not self._asking:
-            self._asking = True
+        procedures = self.procedures
+        if self.control.running:
+            self.control.show()
+        elif not self._seeking_undo:
+            self._seeking_undo = True
 
             def found() -> tuple[RunRecord | None, bool, Sequence[str]]:
                 chosen = procedures.to_put_back(run_id)
@@ -50,29 +55,29 @@ class RestoreActions:
                     return None, False, ()
                 return chosen, chosen.resumable or chosen.retriable, procedures.changed_by(chosen.id)
 
-            in_background(self.app, found, self._found, self._failed, name="put-back")
+            in_background(self, found, self._undo_found, self._undo_not_found, name="put-back")
 
-    def _failed(self, error: EtcdTuiError) -> None:
-        self._asking = False
-        self.app.tell(error)
+    def _undo_not_found(self, error: EtcdTuiError) -> None:
+        self._seeking_undo = False
+        self.tell(error)
 
-    def _found(self, told: tuple[RunRecord | None, bool, Sequence[str]]) -> None:
+    def _undo_found(self, told: tuple[RunRecord | None, bool, Sequence[str]]) -> None:
         from etcdtui.ui.dialogs.question import AskScreen, Option
 
-        self._asking = False
+        self._seeking_undo = False
         run, unfinished, changed = told
         if run is None:
             words = "No restore can be undone: none has moved anything."
-            self.app.notify(words, timeout=6, markup=False)
+            self.notify(words, timeout=6, markup=False)
             return
         wanted = run.id
         if not unfinished:
-            self.app.control.plan(lambda: requests.undo(wanted, abandon=False))
+            self.control.plan(lambda: requests.undo(wanted, abandon=False))
             return
 
         def chosen(choice: str | None) -> None:
             if choice == "put-back":
-                self.app.control.plan(lambda: requests.undo(wanted, abandon=True))
+                self.control.plan(lambda: requests.undo(wanted, abandon=True))
 
         question = AskScreen(
             f"“{run.title}” is not finished.",
@@ -88,4 +93,4 @@ class RestoreActions:
             details=tuple(changed),
             title="Undo the restore",
         )
-        self.app.push_screen(question, chosen)
+        self.push_screen(question, chosen)

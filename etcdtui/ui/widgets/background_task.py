@@ -5,12 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Generic, TypeVar
 
-from textual.message_pump import MessagePump
-
 from etcdtui.errors import Cancelled, EtcdTuiError
 from etcdtui.procedures.backup.inspect import ReadProgress
 from etcdtui.text import age, clean
 from etcdtui.ui.background import in_background
+from etcdtui.ui.base import BaseApp
 from etcdtui.ui.rendering.document_rows import failure
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role
 
@@ -23,20 +22,19 @@ class BackgroundTask(Generic[T]):
 
     def __init__(
         self,
-        pump: MessagePump,
+        app: BaseApp,
         call: Callable[[ReadProgress], T],
         moved: Callable[[], None],
         *,
         name: str,
-        clock: Callable[[], float],
         doing: str = "reading",
     ) -> None:
         self.look = ReadProgress()
         self.result: T | None = None
         self.error: EtcdTuiError | None = None
-        self._moved, self._clock, self._doing = moved, clock, doing
-        self._began, self.running = clock(), True
-        in_background(pump, lambda: call(self.look), self._done, self._failed, name=name)
+        self._moved, self._clock, self._doing = moved, app.clock, doing
+        self._began, self.running = app.clock(), True
+        in_background(app, lambda: call(self.look), self._done, self._failed, name=name)
 
     @property
     def stopped(self) -> bool:

@@ -17,6 +17,7 @@ Builder = Callable[[int], list[Line]]
 class Bar(Widget):
     """Lines built for the available width. Without lines it is hidden."""
 
+    ALLOW_SELECT = False
     DEFAULT_CSS = """
     Bar { height: 1; }
     """
@@ -31,10 +32,6 @@ class Bar(Widget):
     @property
     def lines(self) -> list[Line]:
         return self._lines
-
-    @property
-    def allow_select(self) -> bool:
-        return False
 
     def set_builder(self, builder: Builder) -> None:
         self._builder = builder

@@ -19,6 +19,7 @@ from textual.scroll_view import ScrollView
 from textual.strip import Strip
 
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit, muted, palette_of, to_strip
+from etcdtui.ui.textual_private import refresh_scrollbars
 
 T = TypeVar("T")
 Foot = Callable[[int, int], list[Line]]
@@ -47,6 +48,7 @@ class Column(Generic[T]):
 class Table(ScrollView, Generic[T], can_focus=True):
     """Rows of ``T``. Subclasses define the columns and the row key."""
 
+    ALLOW_SELECT = False
     DEFAULT_CSS = """
     Table { height: 1fr; overflow-x: hidden; overflow-y: auto; scrollbar-size-vertical: 1; }
     """
@@ -102,10 +104,6 @@ class Table(ScrollView, Generic[T], can_focus=True):
     def lead_in(self) -> int:
         """Cells before the first column."""
         return CURSOR
-
-    @property
-    def allow_select(self) -> bool:
-        return False
 
     @property
     def empty(self) -> str:
@@ -291,7 +289,7 @@ class Table(ScrollView, Generic[T], can_focus=True):
 
     def _resized(self) -> None:
         self.virtual_size = Size(self.size.width, len(self._shown) + 1 + len(self._foot))
-        self._refresh_scrollbars()  # Textual does it only when the widget is resized
+        refresh_scrollbars(self)
         self._measure()
         self._reveal(self.cursor)
         self.refresh()

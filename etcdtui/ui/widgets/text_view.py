@@ -23,11 +23,6 @@ class Lines(Wrapped):
         super().__init__(**named)
         self.follow = follow
 
-    def scroll_to_paragraph(self, number: int) -> None:
-        """Scroll until the paragraph's first line is at the top, if possible."""
-        row = next((row for row, (n, _) in enumerate(self._wrapped) if n >= number), len(self._wrapped))
-        self.scroll_to(y=row, animate=False)
-
     def _rewrap(self) -> None:
         self._at_end = self.scroll_offset.y >= self.max_scroll_y - 1
         super()._rewrap()

@@ -11,6 +11,8 @@ from weakref import WeakKeyDictionary
 from textual import events
 from textual.message_pump import MessagePump
 
+from etcdtui.ui.textual_private import copy_as_forwarded
+
 
 class TypedAhead:
     """Remembers the target of each key, and forwards those meant for a text field."""
@@ -26,7 +28,6 @@ class TypedAhead:
         """Forward an unhandled key to ``field``, which has the focus now; returns True if it was sent."""
         if field is None or self._sent_to.get(event) is field:
             return False
-        again = events.Key(event.key, event.character)
-        again._set_forwarded()
+        again = copy_as_forwarded(event)
         self._sent_to[again] = field
         return field.post_message(again)

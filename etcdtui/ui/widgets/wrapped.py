@@ -12,11 +12,13 @@ from textual.scroll_view import ScrollView
 from textual.strip import Strip
 
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, as_text, palette_of, to_strip, wrap
+from etcdtui.ui.textual_private import refresh_scrollbars
 
 
 class Wrapped(ScrollView, can_focus=True):
     """Base class of text and lists. Repaints only what changed."""
 
+    ALLOW_SELECT = False
     DEFAULT_CSS = """
     Wrapped { height: 1fr; overflow-x: hidden; overflow-y: auto; scrollbar-size-vertical: 1; }
     """
@@ -26,10 +28,6 @@ class Wrapped(ScrollView, can_focus=True):
         self._paragraphs: tuple[Paragraph, ...] = ()
         self._wrapped: list[tuple[int, Line]] = []  # (number of the paragraph, line)
         self._width = 0
-
-    @property
-    def allow_select(self) -> bool:
-        return False
 
     @property
     def paragraphs(self) -> tuple[Paragraph, ...]:
@@ -87,7 +85,7 @@ class Wrapped(ScrollView, can_focus=True):
                     self.refresh_line(row)
         else:
             self.virtual_size = Size(width, len(self._wrapped))
-            self._refresh_scrollbars()  # Textual does it only when the widget is resized
+            refresh_scrollbars(self)
             self.refresh()
             self.lines_changed()
 
