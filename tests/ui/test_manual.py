@@ -4,12 +4,9 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from itertools import groupby
 
 import pytest
 from driving import Driven, driven, until
-from markdown_it import MarkdownIt
-from markdown_it.token import Token
 from rich.cells import cell_len
 from textual.binding import Binding
 from textual.content import Content
@@ -17,12 +14,10 @@ from textual.content import Content
 from etcdtui.manual.pages import page, pages
 from etcdtui.ui import bindings
 from etcdtui.ui.commands import COMMANDS
-from etcdtui.ui.documents import page_markdown as markdown
 from etcdtui.ui.documents.page_text import PageLayout
 
 TOPICS = [each.topic for each in pages()]
 HIGH = (80, 36)
-Pieces = list[tuple[str, str, str]]  # text, mark, link
 
 
 async def test_every_page_opens_by_its_name() -> None:
@@ -80,52 +75,19 @@ async def click(it: Driven, words: str) -> None:
 @pytest.mark.parametrize("width", [60, 77, 157])
 def test_lines_wrap_and_lose_nothing(width: int) -> None:
     for topic in TOPICS:
-        blocks = markdown.parse(page(topic).text)
-        shown = PageLayout(blocks, lambda code, _: Content(code)).at(width).plain
+        shown = laid_out(page(topic).text, width)
         assert max(map(cell_len, shown.splitlines())) <= width, topic
-        told = "".join(text for block in blocks for pieces in _told(block) for text, *_ in pieces)
-        assert not Counter("".join(told.split())) - Counter(shown), topic
+        told = re.sub(r"\]\([^)]*\)|^```.*", "", page(topic).text, flags=re.MULTILINE)
+        assert not Counter(filter(str.isalnum, told)) - Counter(shown), topic
 
 
-@pytest.mark.parametrize("topic", TOPICS)
-def test_a_page_is_read_as_markdown(topic: str) -> None:
-    """As the parser of a library reads it: every piece, with its mark and its link."""
-    tokens = MarkdownIt("commonmark").enable("table").parse(page(topic).text)
-    expected = [_read(token) for token in tokens if token.type in ("inline", "fence")]
-    assert [pieces for block in markdown.parse(page(topic).text) for pieces in _told(block)] == expected
+def test_markdown_is_shown_without_its_signs() -> None:
+    text = "# A\n\n**b** `c`\n[d](e)\n\n9. f\n10. g\n    - h\n\n| i | j |\n|---|---|\n| k\\|l | m |\n"
+    assert laid_out(text, 40) == "A\n\nb c d\n\n 9. f\n10. g\n    • h\n\ni     j\nk|l   m"
 
 
-def _read(token: Token) -> Pieces:
-    if token.type == "fence":
-        return [(token.content.rstrip("\n"), token.info, "")]
-    found, mark, link = Pieces(), "plain", ""
-    for child in token.children or ():
-        if child.type == "link_open":
-            link = str(child.attrs["href"])
-        elif child.type == "link_close":
-            link = ""
-        elif child.type in ("strong_open", "em_open"):
-            mark = "strong" if child.type == "strong_open" else "emphasis"
-        elif child.type in ("strong_close", "em_close"):
-            mark = "plain"
-        elif text := " " if child.type == "softbreak" else child.content:
-            found.append((text, "code" if child.type == "code_inline" else mark, link))
-    return [
-        ("".join(text for text, *_ in pieces), *kind)
-        for kind, pieces in groupby(found, key=lambda piece: piece[1:])
-    ]
-
-
-def _told(block: markdown.Block) -> list[Pieces]:
-    if isinstance(block, markdown.Example):
-        return [[(block.code, block.language, "")]]
-    if isinstance(block, markdown.Items):
-        texts = [text for _, text in block.items]
-    elif isinstance(block, markdown.Rows):
-        texts = [cell for row in block.rows for cell in row]
-    else:
-        texts = [block.text]
-    return [[(piece.text, piece.mark.value, piece.link) for piece in text] for text in texts]
+def laid_out(markdown: str, width: int) -> str:
+    return PageLayout(markdown, lambda code, _: Content(code)).at(width).plain
 
 
 async def test_an_unknown_page_names_another_one() -> None:

@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import re
+from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import zip_longest
 from typing import TYPE_CHECKING, ClassVar
 
+from markdown_it import MarkdownIt
+from markdown_it.tree import SyntaxTreeNode
 from textual.content import Content
 from textual.message import Message
 from textual.style import Style
 from textual.visual import Visual
 from textual.widgets import Static
-
-from etcdtui.ui.documents.page_markdown import Block, Example, Heading, Items, Mark, Prose, Rows, Text, parse
 
 if TYPE_CHECKING:
     from textual.css.styles import RulesMap
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
 LEAST = 20  # cells; a page on a narrower screen is cut off
 GAP = 3  # cells between the columns of a table
 NARROW = 8  # cells of a column that shrinks no further
-_MARKS = {Mark.PLAIN: "", Mark.CODE: ".page--code", Mark.STRONG: "bold", Mark.EMPHASIS: "italic"}
+_MARKS = {"code_inline": ".page--code", "strong": "bold", "em": "italic"}
 
 Highlight = Callable[[str, str], Content]
 
@@ -49,7 +50,7 @@ class PageText(Static):
         link: str
 
     def __init__(self, markdown: str) -> None:
-        self._page = PageLayout(parse(markdown), self._highlighted)
+        self._page = PageLayout(markdown, self._highlighted)
         super().__init__(self._page)
 
     def line_of(self, anchor: str) -> int:
@@ -76,8 +77,9 @@ class PageText(Static):
 class PageLayout(Visual):
     """Blocks with an empty line between them, laid out again when the width changes."""
 
-    def __init__(self, blocks: Sequence[Block], highlight: Highlight) -> None:
-        self._blocks, self._highlight = blocks, highlight
+    def __init__(self, markdown: str, highlight: Highlight) -> None:
+        self._blocks = SyntaxTreeNode(MarkdownIt().enable("table").parse(markdown)).children
+        self._highlight = highlight
         self._width, self._text = 0, Content()
         self.sections: dict[str, int] = {}  # the line of each
 
@@ -87,8 +89,8 @@ class PageLayout(Visual):
             lines: list[Content] = []
             self.sections = {}
             for block in self._blocks:
-                if isinstance(block, Heading):
-                    self.sections.setdefault(block.anchor, len(lines))
+                if block.type == "heading":
+                    self.sections.setdefault(_anchor(block), len(lines))
                 lines += [*_lines(block, max(width, LEAST), self._highlight), Content()]
             self._width, self._text = width, Content("\n").join(lines[:-1])
         return self._text
@@ -105,43 +107,49 @@ class PageLayout(Visual):
         return self.at(width).render_strips(width, height, style, options)
 
 
-def _lines(block: Block, width: int, highlight: Highlight) -> list[Content]:
-    match block:
-        case Heading():
-            return _content(block.text).stylize(f".page--heading-{min(block.level, 3)}").wrap(width)
-        case Prose():
-            return _content(block.text).wrap(width)
-        case Items():
-            return _items(block, width)
-        case Rows():
+def _lines(block: SyntaxTreeNode, width: int, highlight: Highlight) -> list[Content]:
+    match block.type:
+        case "heading":
+            return _content(block).stylize(f".page--heading-{min(len(block.markup), 3)}").wrap(width)
+        case "bullet_list" | "ordered_list":
+            return _items(block, width, highlight)
+        case "table":
             return _rows(block, width)
-        case Example():
-            return _example(highlight(block.code, block.language), width)
+        case "fence":
+            return _example(highlight(block.content.rstrip("\n"), block.info), width)
+    return _content(block).wrap(width)
 
 
-def _content(text: Text) -> Content:
-    parts: list[tuple[str, str | Style]] = []
-    for piece in text:
-        link = Style.from_meta({"@click": f"link({piece.link!r})"}) if piece.link else None
-        parts.append((piece.text, link or _MARKS[piece.mark]))
-    return Content.assemble(*parts)
+def _content(node: SyntaxTreeNode) -> Content:
+    """The text of a node and of all within it."""
+    if node.type == "softbreak":
+        return Content(" ")
+    text = Content().join(map(_content, node.children)) if node.children else Content(node.content)
+    if node.type == "link":
+        return text.stylize(Style.from_meta({"@click": f"link({node.attrs['href']!r})"}))
+    return text.stylize(_MARKS.get(node.type, ""))
 
 
-def _items(block: Items, width: int) -> list[Content]:
+def _anchor(heading: SyntaxTreeNode) -> str:
+    """Its name in links, as on GitHub."""
+    return re.sub(r"[^\w -]", "", _content(heading).plain).lower().replace(" ", "-")
+
+
+def _items(block: SyntaxTreeNode, width: int, highlight: Highlight) -> list[Content]:
     """Each item beside its marker."""
-    markers = ["•" if marker == "-" else marker for marker, _ in block.items]
+    markers = [f"{item.info}." if item.info else "•" for item in block.children]
     indent = max(map(len, markers)) + 1
     lines: list[Content] = []
-    for marker, (_, text) in zip(markers, block.items, strict=True):
-        first, *others = _content(text).wrap(width - indent)
+    for marker, item in zip(markers, block.children, strict=True):
+        first, *others = [line for part in item.children for line in _lines(part, width - indent, highlight)]
         lines.append(Content.styled(f"{marker:>{indent - 1}} ", ".page--marker") + first)
         lines += [line.pad_left(indent) for line in others]
     return lines
 
 
-def _rows(block: Rows, width: int) -> list[Content]:
+def _rows(block: SyntaxTreeNode, width: int) -> list[Content]:
     """Columns side by side. If they are too wide together, the widest ones wrap."""
-    table = [[_content(cell) for cell in row] for row in block.rows]
+    table = [[_content(cell) for cell in row.children] for row in block.walk() if row.type == "tr"]
     table[0] = [title.stylize(".page--columns") for title in table[0]]
     widths = [max(cell.cell_length for cell in column) for column in zip(*table, strict=True)]
     while sum(widths) + GAP * (len(widths) - 1) > width and max(widths) > NARROW:
