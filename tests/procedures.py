@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any, cast
 
@@ -20,6 +20,8 @@ from etcdtui.procedures.engine.procedure import (
     Event,
     Finished,
     Gate,
+    HostCommand,
+    HostJob,
     KubernetesApi,
     Output,
     Procedure,
@@ -32,7 +34,7 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.journal.writer import Journal, Record
 from etcdtui.procedures.planning import PlanContext, PlanRequest
-from etcdtui.procedures.states import Action, Choice, GateKind, StepState
+from etcdtui.procedures.states import Choice, GateKind, StepState
 from etcdtui.remote.jobs import Job, JobState
 from etcdtui.remote.runner import Completed, Runner, Stream
 from etcdtui.stores.backup_locations import BackupLocations
@@ -328,35 +330,29 @@ def no(reason: str = "It is not so.") -> Callable[[StepContext], CheckResult]:
     return lambda world: CheckResult(False, reason)
 
 
-def job_step(**changes: object) -> Step:
-    base: dict[str, object] = {
-        "key": "long",
-        "title": "Do the long thing",
-        "why": "Because.",
-        "action": Action.JOB,
-        "host": "masternode2",
-        "argv": ("sudo", "-n", "long-thing"),
-        "measure": ProgressFiles("/backup", "snapshot_"),
-        "cancel": "The long thing would be ended.",
-    }
-    return Step(**(base | changes))  # type: ignore[arg-type]
+def make_step(action: Any, **changes: Any) -> Step:
+    """A step with this action. ``changes`` are fields of the action, or else of the step."""
+    own = {field.name: changes.pop(field.name) for field in fields(action) if field.name in changes}
+    return Step(**{"why": "Because.", "action": replace(action, **own), **changes})
 
 
-def command_step(**changes: object) -> Step:
-    base: dict[str, object] = {
-        "key": "short",
-        "title": "Do the short thing",
-        "why": "Because.",
-        "action": Action.COMMAND,
-        "host": "masternode2",
-        "argv": ("short-thing",),
-    }
-    return Step(**(base | changes))  # type: ignore[arg-type]
+def job_step(**changes: Any) -> Step:
+    job = HostJob(("sudo", "-n", "long-thing"), measure=ProgressFiles("/backup", "snapshot_"))
+    base = {"key": "long", "title": "Do the long thing", "cancel": "The long thing would be ended."}
+    return make_step(job, **{**base, "host": "masternode2", **changes})
 
 
-def check_step(**changes: object) -> Step:
-    base: dict[str, object] = {"key": "check", "title": "Check", "why": "Because."}
-    return Step(**(base | changes))  # type: ignore[arg-type]
+def command_step(**changes: Any) -> Step:
+    base = {"key": "short", "title": "Do the short thing", "host": "masternode2"}
+    return make_step(HostCommand(("short-thing",)), **(base | changes))
+
+
+def check_step(**changes: Any) -> Step:
+    return Step(**{"key": "check", "title": "Check", "why": "Because.", **changes})
+
+
+def limit_patience(step: Step, seconds: float) -> Step:
+    return replace(step, verify=step.verify and replace(step.verify, timeout=seconds))
 
 
 def procedure(*steps: Step, id_: str = "test-1") -> Procedure:

@@ -153,7 +153,7 @@ def _as_json(advice: Advice, made: Procedure) -> dict[str, Any]:
             "key": step.key,
             "title": step.title,
             "why": step.why,
-            "action": step.action.value,
+            "action": step.action.word if step.action else "check",
             "host": step.host,
             "argv": list(step.argv),
             "gate": step.gate.kind.value,

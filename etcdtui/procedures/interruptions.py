@@ -13,11 +13,11 @@ from etcdtui.procedures import registry
 from etcdtui.procedures.engine.history import history_of
 from etcdtui.procedures.engine.job_follower import job_of
 from etcdtui.procedures.engine.locks import lift_left
-from etcdtui.procedures.engine.procedure import Procedure, StepChanged
+from etcdtui.procedures.engine.procedure import HostCommand, HostJob, Procedure, StepChanged
 from etcdtui.procedures.engine.unfinished_jobs import known_living, unended
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.states import Action, StepState
+from etcdtui.procedures.states import StepState
 from etcdtui.remote import jobs
 from etcdtui.text import age, clean
 
@@ -147,19 +147,19 @@ class Interruptions:
         past = history_of(run.entries).of(step.key)
         if past.state is StepState.WAITING and not past.announced:
             return f"It waited for an answer before “{clean(step.title)}”, which has not been run."
-        if past.state is StepState.RUNNING and not past.announced and planned.action is not Action.JOB:
+        if past.state is StepState.RUNNING and not past.announced and not isinstance(planned.action, HostJob):
             return f"“{clean(step.title)}” had not begun."
         # The last sentence would be a question that is already answered.
-        asked = past.state is StepState.WAITING and planned.action is Action.COMMAND
+        asked = past.state is StepState.WAITING and isinstance(planned.action, HostCommand)
         open_ = past.announced and past.status is None and not past.settled
-        if planned.action is not Action.JOB and open_ and (asked or not past.sentence):
+        if not isinstance(planned.action, HostJob) and open_ and (asked or not past.sentence):
             return f"“{clean(step.title)}” had begun. Its result is checked before the run continues."
         unproven = past.state in {StepState.RUNNING, StepState.VERIFYING}
-        if planned.action is Action.COMMAND and unproven and past.status is not None:
+        if isinstance(planned.action, HostCommand) and unproven and past.status is not None:
             how = "well" if past.status == 0 else f"with exit code {past.status}"
             sentence = f"The command of “{clean(step.title)}” has ended {how}."
             return f"{sentence} Its result is checked before the run continues."
-        if planned.action is not Action.JOB or not past.announced:
+        if not isinstance(planned.action, HostJob) or not past.announced:
             return ""
         host = planned.host
         self._cluster.wait(lambda view: _reached(view, host), REACH)

@@ -13,11 +13,12 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.debug_pods import opening
-from etcdtui.procedures.engine.procedure import Check, Gate, Procedure, Step, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Procedure, Step, StepContext
 from etcdtui.procedures.host_query import look, unknown
 from etcdtui.procedures.move_aside import apart, stays_within
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.shell import script
 from etcdtui.text import clean, counted, listed
 
@@ -121,16 +122,15 @@ def _step(decided: Leftovers) -> Step:
         title=f"Move old data on {host}",
         why=f"cluster-restore.sh stops etcd, then fails if {folder} holds anything else. Nothing is deleted: "
         f"it is renamed to {targets}. etcd keeps running.",
-        action=Action.COMMAND,
+        action=HostCommand((*decided.layout.sudo, "sh", "-c", _MOVE, "etcdtui-leftovers", *words)),
         host=host,
-        argv=(*decided.layout.sudo, "sh", "-c", _MOVE, "etcdtui-leftovers", *words),
         gate=Gate(
             GateKind.CONFIRM,
             prompt=f"Move {counted(len(decided.moves), 'entry', 'entries')} out of {folder} on {host}?",
         ),
         prechecks=(_one_mount(decided),),
         already_done=_moved(decided),
-        verify=_moved(decided),
+        verify=Goal(_moved(decided)),
         cancel="Stops. What was moved stays under its new name.",
         changes=tuple(_change(decided, source, target) for source, target in decided.moves),
     )
@@ -147,26 +147,22 @@ def _state(decided: Leftovers, world: StepContext) -> tuple[str, ...] | None:
     return look(world, decided.host, argv, timeout=ASK)
 
 
-def _one_mount(decided: Leftovers) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        state = _state(decided, world)
-        if state is None:
-            return CheckResult(False, unknown(decided.host))
-        if "apart" in state:
-            return CheckResult(False, apart(decided.host, decided.folder, f"{decided.folder}-…"))
-        return CheckResult(True, f"What lies in {decided.folder} on {decided.host} can be renamed.")
-
-    return check
+@deferred
+def _one_mount(world: StepContext, decided: Leftovers) -> CheckResult:
+    state = _state(decided, world)
+    if state is None:
+        return CheckResult(False, unknown(decided.host))
+    if "apart" in state:
+        return CheckResult(False, apart(decided.host, decided.folder, f"{decided.folder}-…"))
+    return CheckResult(True, f"What lies in {decided.folder} on {decided.host} can be renamed.")
 
 
-def _moved(decided: Leftovers) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        state = _state(decided, world)
-        if state is None:
-            return CheckResult(False, unknown(decided.host))
-        if "left" in state:
-            return CheckResult(False, f"Old data still lies in {decided.folder} on {decided.host}.")
-        world.look_again(AGAIN)  # so that the finding disappears
-        return CheckResult(True, f"{decided.folder} on {decided.host} holds etcd's own data alone.")
-
-    return check
+@deferred
+def _moved(world: StepContext, decided: Leftovers) -> CheckResult:
+    state = _state(decided, world)
+    if state is None:
+        return CheckResult(False, unknown(decided.host))
+    if "left" in state:
+        return CheckResult(False, f"Old data still lies in {decided.folder} on {decided.host}.")
+    world.look_again(AGAIN)  # so that the finding disappears
+    return CheckResult(True, f"{decided.folder} on {decided.host} holds etcd's own data alone.")

@@ -1,4 +1,4 @@
-"""Enumerations of a running procedure: actions, gates, states, choices and endings."""
+"""Enumerations of a running procedure: gates, states, choices and endings."""
 
 from __future__ import annotations
 
@@ -9,14 +9,6 @@ class GateKind(StrEnum):
     NONE = "none"
     CONFIRM = "confirm"  # enter
     PHRASE = "phrase"  # the phrase has to be typed exactly
-
-
-class Action(StrEnum):
-    CHECK = "check"  # nothing runs; the prechecks are the step
-    COMMAND = "command"  # short and safe to interrupt: run and waited for
-    JOB = "job"  # survives a lost connection and the end of etcdtui
-    WORK = "work"  # done by etcdtui itself, on this machine or from it
-    HUMAN = "human"  # done by the user; verify polls until it is done
 
 
 class StepState(StrEnum):

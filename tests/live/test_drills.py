@@ -23,13 +23,20 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.procedure import Event, Finished, Procedure, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import (
+    Event,
+    Finished,
+    ManualTask,
+    Procedure,
+    StepChanged,
+    UserAnswer,
+)
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.replace.death_evidence import signs_of
 from etcdtui.procedures.replace.plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.service import Operations
-from etcdtui.procedures.states import Action, Choice, Ending
+from etcdtui.procedures.states import Choice, Ending
 from tests.live.guiding import TRIES, willing
 from tests.live.labs import Lab
 from tests.live.repairing import repair_of
@@ -103,11 +110,17 @@ class Played:
             if not isinstance(event, StepChanged):
                 return
             step = made.step(event.step)
-            if step.action is Action.HUMAN and step.key == "host" and "build-node" in self.drill.hands:
+            if (
+                isinstance(step.action, ManualTask)
+                and step.key == "host"
+                and "build-node" in self.drill.hands
+            ):
                 with suppress(NotAllowed):  # it is built already
                     self.scene.hand(f"build-node {M3}")
             by_itself = (
-                step.action is Action.HUMAN and step.key != "backup" and Choice.GO not in event.choices
+                isinstance(step.action, ManualTask)
+                and step.key != "backup"
+                and Choice.GO not in event.choices
             )
             if not event.choices or (by_itself and Choice.WAIT not in event.choices):
                 return

@@ -31,6 +31,8 @@ from etcdtui.procedures.engine.procedure import (
     Event,
     Finished,
     Gate,
+    HostCommand,
+    HostJob,
     Output,
     Procedure,
     Progress,
@@ -51,7 +53,7 @@ from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.restore.survey_data import Hear, SurveyProgress
-from etcdtui.procedures.states import Action, Choice, Ending, GateKind, StepState
+from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
 from tests.waiting import HANGS
 
 NOW = 1_795_417_200.0  # 2026-11-23 07:00:00 UTC
@@ -452,20 +454,20 @@ def backup_plan(*, phrase: bool = False) -> Procedure:
                 "take",
                 "Take the backup",
                 "cluster-backup.sh saves the snapshot and the static pod resources that belong to it.",
-                Action.JOB,
+                HostJob(
+                    ("sudo", "-n", "/usr/local/bin/cluster-backup.sh", "/home/core/assets/backup"),
+                    expected=92 * MIB,
+                ),
                 "masternode2",
-                ("sudo", "-n", "/usr/local/bin/cluster-backup.sh", "/home/core/assets/backup"),
                 gate,
-                expected=92 * MIB,
                 cancel="Stops the script on masternode2 and removes what it has written so far.",
             ),
             Step(
                 "verify",
                 "Verify both files",
                 "A backup counts only once its files were looked at.",
-                Action.COMMAND,
+                HostCommand(("sudo", "-n", "stat", "-c", "%n %s", "/home/core/assets/backup")),
                 "masternode2",
-                ("sudo", "-n", "stat", "-c", "%n %s", "/home/core/assets/backup"),
             ),
         ),
         ("masternode2 is a follower, well, and has 80G free.", "The leader masternode1 is left alone."),

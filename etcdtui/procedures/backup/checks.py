@@ -9,7 +9,8 @@ from etcdtui.model.cluster.view import FRESH_API
 from etcdtui.procedures.backup import choose_host as choice
 from etcdtui.procedures.backup import verify_on_host as proof
 from etcdtui.procedures.backup.decision import BackupDecision
-from etcdtui.procedures.engine.procedure import Ask, Check, Gate, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import Gate, StepContext
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import age, listed, size
 
@@ -17,83 +18,75 @@ ROOT = 15.0  # seconds for checking root access
 YOUNG = 24 * 3600.0  # seconds after an installation until its first certificates have been renewed
 
 
-def still_right(decided: BackupDecision) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        view = world.view()
-        stop = choice.obstacle(view)
-        if stop is not None:
-            return CheckResult(False, " ".join(stop))
-        host = next((h for h in view.hosts if h.name == decided.host), None)
-        if host is None:
-            return CheckResult(False, f"{decided.host} is no longer known as a host of {view.name}.")
-        candidate = choice.assess(view, host, decided.layout, decided.need)
-        if isinstance(candidate, choice.Unfit):
-            return CheckResult(False, f"No backup from {decided.host} now: {candidate.why}. Plan it again.")
-        words = (choice.api_word(view), choice.unchecked_word(view, host), choice.ill_word(view))
+@deferred
+def still_right(world: StepContext, decided: BackupDecision) -> CheckResult:
+    view = world.view()
+    stop = choice.obstacle(view)
+    if stop is not None:
+        return CheckResult(False, " ".join(stop))
+    host = next((h for h in view.hosts if h.name == decided.host), None)
+    if host is None:
+        return CheckResult(False, f"{decided.host} is no longer known as a host of {view.name}.")
+    candidate = choice.assess(view, host, decided.layout, decided.need)
+    if isinstance(candidate, choice.Unfit):
+        return CheckResult(False, f"No backup from {decided.host} now: {candidate.why}. Plan it again.")
+    words = (choice.api_word(view), choice.unchecked_word(view, host), choice.ill_word(view))
+    return CheckResult(
+        True,
+        f"{decided.host} is healthy, {size(candidate.disk.free)} free on {candidate.disk.path}. "
+        f"{' '.join(word for word in words if word)}",
+    )
+
+
+@deferred
+def root(world: StepContext, decided: BackupDecision) -> CheckResult:
+    host, script = decided.host, decided.script
+    done = world.runner(host).run((*decided.layout.sudo, "test", "-x", script), timeout=ROOT)
+    stderr = last_words(done.err())
+    if done.ok:
+        return CheckResult(True, f"{script} can be run as root on {host}.")
+    if "sudo" in stderr:
         return CheckResult(
-            True,
-            f"{decided.host} is healthy, {size(candidate.disk.free)} free on {candidate.disk.path}. "
-            f"{' '.join(word for word in words if word)}",
+            False,
+            f"Commands cannot be run as root on {host}: {stderr}. Allow the login user sudo without a "
+            "password there, as OpenShift does for core.",
         )
-
-    return check
-
-
-def root(decided: BackupDecision) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        host, script = decided.host, decided.script
-        done = world.runner(host).run((*decided.layout.sudo, "test", "-x", script), timeout=ROOT)
-        stderr = last_words(done.err())
-        if done.ok:
-            return CheckResult(True, f"{script} can be run as root on {host}.")
-        if "sudo" in stderr:
-            return CheckResult(
-                False,
-                f"Commands cannot be run as root on {host}: {stderr}. Allow the login user sudo without a "
-                "password there, as OpenShift does for core.",
-            )
-        if stderr:
-            return CheckResult(False, f"{script} on {host} cannot be looked at: {stderr}.")
-        return CheckResult(False, f"{script} is not on {host}, or is no program.")
-
-    return check
+    if stderr:
+        return CheckResult(False, f"{script} on {host} cannot be looked at: {stderr}.")
+    return CheckResult(False, f"{script} is not on {host}, or is no program.")
 
 
-def verified(decided: BackupDecision) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        runner, sudo = world.runner(decided.host), decided.layout.sudo
-        listing = proof.list_folder(runner, sudo, decided.folder)
-        made = decided.found_in(listing, world)
-        if made is None and decided.stamp:
-            return CheckResult(
-                False, f"{decided.folder} on {decided.host} holds no backup {decided.stamp} now."
-            )
-        if made is None:
-            return CheckResult(
-                False,
-                f"The script succeeded, but {decided.folder} on {decided.host} holds no backup of this run. "
-                "Look at the script's output and into that folder.",
-            )
-        bad = proof.complaint(made, decided.in_use)
-        if bad:
-            return CheckResult(False, bad)
-        verification = proof.prove(runner, sudo, made)
-        if verification.checksum is False:
-            return CheckResult(
-                False,
-                f"{_snapshot(made)} on {decided.host} does not fit its own checksum: it is damaged. Do not "
-                "rely on it, take another one.",
-            )
-        if verification.broken or not verification.entries:
-            trouble = verification.broken or "it holds nothing"
-            return CheckResult(
-                False,
-                f"The static resources of the backup {made.stamp} on {decided.host} cannot be unpacked: "
-                f"{trouble}. Take another one.",
-            )
-        return CheckResult(True, _success(decided, made, verification, listing))
-
-    return check
+@deferred
+def verified(world: StepContext, decided: BackupDecision) -> CheckResult:
+    runner, sudo = world.runner(decided.host), decided.layout.sudo
+    listing = proof.list_folder(runner, sudo, decided.folder)
+    made = decided.found_in(listing, world)
+    if made is None and decided.stamp:
+        return CheckResult(False, f"{decided.folder} on {decided.host} holds no backup {decided.stamp} now.")
+    if made is None:
+        return CheckResult(
+            False,
+            f"The script succeeded, but {decided.folder} on {decided.host} holds no backup of this run. "
+            "Look at the script's output and into that folder.",
+        )
+    bad = proof.complaint(made, decided.in_use)
+    if bad:
+        return CheckResult(False, bad)
+    verification = proof.prove(runner, sudo, made)
+    if verification.checksum is False:
+        return CheckResult(
+            False,
+            f"{_snapshot(made)} on {decided.host} does not fit its own checksum: it is damaged. Do not "
+            "rely on it, take another one.",
+        )
+    if verification.broken or not verification.entries:
+        trouble = verification.broken or "it holds nothing"
+        return CheckResult(
+            False,
+            f"The static resources of the backup {made.stamp} on {decided.host} cannot be unpacked: "
+            f"{trouble}. Take another one.",
+        )
+    return CheckResult(True, _success(decided, made, verification, listing))
 
 
 def _success(
@@ -116,36 +109,31 @@ def _snapshot(made: BackupSet) -> str:
     return made.snapshot.name if made.snapshot else f"The snapshot {made.stamp}"
 
 
-def left_behind(decided: BackupDecision) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        listing = proof.list_folder(world.runner(decided.host), decided.layout.sudo, decided.folder)
-        stamps = set(proof.stamps_in(world.output_of("take")))
-        left = [s for s in listing.sets if s.stamp in stamps or s.stamp > decided.newest]
-        names = [f"{f.name} ({size(f.size)})" for s in left for f in s.files]
-        if not names:
-            return CheckResult(True, f"Nothing of it was left behind in {decided.folder}.")
-        return CheckResult(
-            False,
-            f"Left behind in {decided.folder} on {decided.host}, and no backup: {listed(names)}. Remove them "
-            "when nobody else is taking a backup there.",
-        )
-
-    return check
+@deferred
+def left_behind(world: StepContext, decided: BackupDecision) -> CheckResult:
+    listing = proof.list_folder(world.runner(decided.host), decided.layout.sudo, decided.folder)
+    stamps = set(proof.stamps_in(world.output_of("take")))
+    left = [s for s in listing.sets if s.stamp in stamps or s.stamp > decided.newest]
+    names = [f"{f.name} ({size(f.size)})" for s in left for f in s.files]
+    if not names:
+        return CheckResult(True, f"Nothing of it was left behind in {decided.folder}.")
+    return CheckResult(
+        False,
+        f"Left behind in {decided.folder} on {decided.host}, and no backup: {listed(names)}. Remove them "
+        "when nobody else is taking a backup there.",
+    )
 
 
-def young(cluster: str) -> Ask:
+@deferred
+def young(world: StepContext, cluster: str) -> Gate:
     """A confirmation for a backup of a new cluster whose first certificates are not renewed yet."""
-
-    def ask(world: StepContext) -> Gate:
-        facts = world.view().api.current(world.now(), FRESH_API)
-        if facts is None or facts.installed is None or world.now() - facts.installed >= YOUNG:
-            return Gate()
-        ago = age(max(0.0, world.now() - facts.installed))
-        return Gate(
-            GateKind.CONFIRM,
-            prompt=f"{cluster} was installed only {ago} ago. Take a backup anyway?",
-            facts=(("Risk", "its certificates expire soon: a restore from it later fails"),),
-            action="Take it",
-        )
-
-    return ask
+    facts = world.view().api.current(world.now(), FRESH_API)
+    if facts is None or facts.installed is None or world.now() - facts.installed >= YOUNG:
+        return Gate()
+    ago = age(max(0.0, world.now() - facts.installed))
+    return Gate(
+        GateKind.CONFIRM,
+        prompt=f"{cluster} was installed only {ago} ago. Take a backup anyway?",
+        facts=(("Risk", "its certificates expire soon: a restore from it later fails"),),
+        action="Take it",
+    )

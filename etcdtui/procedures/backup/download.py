@@ -36,7 +36,8 @@ from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup import verify_on_host as backup_proof
 from etcdtui.procedures.backup.decision import BackupDecision, BackupFolders
-from etcdtui.procedures.engine.procedure import Reporter, StepContext, Work
+from etcdtui.procedures.engine.deferred import deferred, deferred_work
+from etcdtui.procedures.engine.procedure import Reporter, StepContext
 from etcdtui.remote.download import Source, fetch
 from etcdtui.text import size
 
@@ -90,60 +91,49 @@ class Arrival:
         return sets[0]
 
 
-def folders_of(decided: BackupDecision) -> FoldersOf:
+@deferred
+def folders_of(world: StepContext, decided: BackupDecision) -> BackupFolders:
     """Locations of this run's backup; the host is queried only before the download."""
-
-    def found(world: StepContext) -> BackupFolders:
-        stamps = (decided.stamp,) if decided.stamp else backup_proof.stamps_in(world.output_of("take"))
-        for stamp in stamps:
-            homes = BackupFolders.of(world.backup_locations, stamp, decided.host)
-            if Arrival.of(homes.folder) is not None:
-                return homes
-        return BackupFolders.of(world.backup_locations, decided.made(world).stamp, decided.host)
-
-    return found
+    stamps = (decided.stamp,) if decided.stamp else backup_proof.stamps_in(world.output_of("take"))
+    for stamp in stamps:
+        homes = BackupFolders.of(world.backup_locations, stamp, decided.host)
+        if Arrival.of(homes.folder) is not None:
+            return homes
+    return BackupFolders.of(world.backup_locations, decided.made(world).stamp, decided.host)
 
 
-def download_files(decided: BackupDecision) -> Work:
+@deferred_work
+def download_files(world: StepContext, report: Reporter, decided: BackupDecision) -> CheckResult:
     """Download both files, hashing them in transit, and compare the digests with the host's."""
-
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        made, runner, sudo = decided.made(world), world.runner(decided.host), decided.layout.sudo
-        homes = BackupFolders.of(world.backup_locations, made.stamp, decided.host)
-        paths = {file.name: f"{made.directory}/{file.name}" for file in made.files}
-        fetched = fetch(
-            runner,
-            [Source(paths[file.name], file.size) for file in made.files],
-            homes.folder,
-            sudo=sudo,
-            progress=report.moved,
-            cancelled=report.cancelled,
-        )
-        for file in fetched:
-            report.say(f"{file.path.name}  {size(file.size)}  sha256 {file.sha256}")
-        digests = {file.path.name: file.sha256 for file in fetched}
-        taken = _taken(world.view(), made, just_taken=not decided.stamp)
-        Arrival(made.host, made.directory, made.stamp, taken, digests, not decided.stamp).keep(homes.folder)
-        total = size(sum(file.size for file in fetched))
-        return CheckResult(True, f"Both files ({total}) are in {homes.folder}, SHA-256 compared.")
-
-    return work
+    made, runner, sudo = decided.made(world), world.runner(decided.host), decided.layout.sudo
+    homes = BackupFolders.of(world.backup_locations, made.stamp, decided.host)
+    paths = {file.name: f"{made.directory}/{file.name}" for file in made.files}
+    fetched = fetch(
+        runner,
+        [Source(paths[file.name], file.size) for file in made.files],
+        homes.folder,
+        sudo=sudo,
+        progress=report.moved,
+        cancelled=report.cancelled,
+    )
+    for file in fetched:
+        report.say(f"{file.path.name}  {size(file.size)}  sha256 {file.sha256}")
+    digests = {file.path.name: file.sha256 for file in fetched}
+    taken = _taken(world.view(), made, just_taken=not decided.stamp)
+    Arrival(made.host, made.directory, made.stamp, taken, digests, not decided.stamp).keep(homes.folder)
+    total = size(sum(file.size for file in fetched))
+    return CheckResult(True, f"Both files ({total}) are in {homes.folder}, SHA-256 compared.")
 
 
-def prove_here(homes_of: FoldersOf) -> Work:
+@deferred_work
+def prove_here(world: StepContext, report: Reporter, homes_of: FoldersOf) -> CheckResult:
     """Verify every byte of both files and write the result into the manifest beside them."""
-
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        folder = homes_of(world).folder
-        arrival = Arrival.of(folder)
-        if arrival is None:
-            raise NotAllowed(
-                f"Nothing was brought to {folder} by etcdtui.", "Bring it off the cluster again."
-            )
-        with alone_in(folder):
-            return _prove(world, report, folder, arrival)
-
-    return work
+    folder = homes_of(world).folder
+    arrival = Arrival.of(folder)
+    if arrival is None:
+        raise NotAllowed(f"Nothing was brought to {folder} by etcdtui.", "Bring it off the cluster again.")
+    with alone_in(folder):
+        return _prove(world, report, folder, arrival)
 
 
 def _prove(world: StepContext, report: Reporter, folder: Path, arrival: Arrival) -> CheckResult:

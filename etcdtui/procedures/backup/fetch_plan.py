@@ -13,9 +13,8 @@ from etcdtui.model.cluster.backup_inventory import foreign_to
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup import fetch_steps
 from etcdtui.procedures.backup.fetch_steps import Wanted
-from etcdtui.procedures.engine.procedure import Procedure, Step
+from etcdtui.procedures.engine.procedure import LocalWork, Procedure, Step
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.states import Action
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.text import listed, size
 
@@ -147,8 +146,7 @@ def _procedure(procedure_id: str, cluster: str, wanted: Wanted, reasons: tuple[s
             key="fetch",
             title=f"Download from “{wanted.store}”",
             why="Both files are compared with their manifest.",
-            action=Action.WORK,
-            work=fetch_steps.fetch_files(wanted),
+            action=LocalWork(fetch_steps.fetch_files(wanted)),
             cancel=stays,
             skippable=False,
             changes=(),
@@ -157,8 +155,7 @@ def _procedure(procedure_id: str, cluster: str, wanted: Wanted, reasons: tuple[s
             key="prove",
             title="Verify the backup",
             why="Every page of the database is read: a store's disk may have changed bits.",
-            action=Action.WORK,
-            work=fetch_steps.prove_here(wanted),
+            action=LocalWork(fetch_steps.prove_here(wanted)),
             cancel=stays,
             skippable=False,
             changes=(),

@@ -21,7 +21,8 @@ from etcdtui.model.backups.verification import IDENTITY, RESTORED, Check, Outcom
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.download import SIGN, named_checks, prove_files
-from etcdtui.procedures.engine.procedure import Reporter, StepContext, Work
+from etcdtui.procedures.engine.deferred import deferred_work
+from etcdtui.procedures.engine.procedure import Reporter, StepContext
 from etcdtui.stores.backup_locations import ConfiguredStore
 from etcdtui.stores.base import Store, WrongDigest
 from etcdtui.stores.download import fetch
@@ -70,18 +71,15 @@ def identity_of(store: ConfiguredStore, asked: str) -> Path:
     return path
 
 
-def fetch_files(wanted: Wanted) -> Work:
+@deferred_work
+def fetch_files(world: StepContext, report: Reporter, wanted: Wanted) -> CheckResult:
     """Download both files, the small one first: it shows early whether the identity fits."""
-
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        folder = world.backup_locations.folder / wanted.folder
-        own_folder(folder)
-        with alone_in(folder):
-            if (manifest := _noted(folder)) is not None and _all_here(folder, manifest):
-                return CheckResult(True, f"Both files are in {folder} already.")
-            return _fetch(world.backup_locations.store(wanted.store), wanted, folder, report)
-
-    return work
+    folder = world.backup_locations.folder / wanted.folder
+    own_folder(folder)
+    with alone_in(folder):
+        if (manifest := _noted(folder)) is not None and _all_here(folder, manifest):
+            return CheckResult(True, f"Both files are in {folder} already.")
+        return _fetch(world.backup_locations.store(wanted.store), wanted, folder, report)
 
 
 def _fetch(configured: ConfiguredStore, wanted: Wanted, folder: Path, report: Reporter) -> CheckResult:
@@ -157,15 +155,12 @@ def _is_there(sealed: Path, piece: _Piece, report: Reporter) -> bool:
     return piece.sha256 is None or sha256_of(sealed, report.cancelled) == piece.sha256
 
 
-def prove_here(wanted: Wanted) -> Work:
+@deferred_work
+def prove_here(world: StepContext, report: Reporter, wanted: Wanted) -> CheckResult:
     """Verify every byte of both files, and only then write their manifest."""
-
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        folder = world.backup_locations.folder / wanted.folder
-        with alone_in(folder):
-            return _prove(world, wanted, folder, report)
-
-    return work
+    folder = world.backup_locations.folder / wanted.folder
+    with alone_in(folder):
+        return _prove(world, wanted, folder, report)
 
 
 def _prove(world: StepContext, wanted: Wanted, folder: Path, report: Reporter) -> CheckResult:

@@ -22,9 +22,13 @@ from etcdtui.procedures.backup.second_node import choose_second, copied_to, seco
 from etcdtui.procedures.backup.store_copies import put_into, stored
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.debug_pods import node_for, opening
+from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import (
     Gate,
+    Goal,
+    HostJob,
     Labelled,
+    LocalWork,
     Procedure,
     ProgressFiles,
     Reporter,
@@ -32,7 +36,7 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
 )
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.text import age, clean, listed, size
 
@@ -241,18 +245,19 @@ def _on_the_host(cluster: str, decided: BackupDecision) -> tuple[Step, ...]:
             key="take",
             title=f"Take the backup on {host}",
             why=f"OpenShift's own script writes the snapshot and the static pod resources to {folder}.",
-            action=Action.JOB,
+            action=HostJob(
+                (*decided.layout.sudo, script, folder),
+                directory=decided.layout.at(decided.layout.jobs),
+                measure=ProgressFiles(folder, "snapshot_"),
+                expected=decided.expected or None,
+                explain=explain(host, folder, script),
+                after_cancel=checks.left_behind(decided),
+            ),
             host=host,
-            argv=(*decided.layout.sudo, script, folder),
             ask=checks.young(cluster),
             needs_screen=True,
             prechecks=ready,
-            measure=ProgressFiles(folder, "snapshot_"),
-            expected=decided.expected or None,
             cancel="The script is stopped. The partial backup is unusable.",
-            after_cancel=checks.left_behind(decided),
-            explain=explain(host, folder, script),
-            directory=decided.layout.at(decided.layout.jobs),
             skippable=False,
             phase=TAKE,
             changes=(Change(f"a backup is written to {folder}", host=host),),
@@ -268,8 +273,7 @@ def look_at_files(decided: BackupDecision) -> Step:
         title=f"Check both files on {decided.host}",
         why="The snapshot must match its checksum, the resources must unpack.",
         host=decided.host,
-        verify=checks.verified(decided),
-        verify_timeout=5.0,
+        verify=Goal(checks.verified(decided), 5.0),
         skippable=False,
     )
 
@@ -284,8 +288,7 @@ def off_the_cluster(decided: BackupDecision) -> tuple[Step, ...]:
             key=f"store {name}",
             title=f"Upload to “{name}”",
             why=f"This machine may be lost too. What “{name}” then has is compared with the files here.",
-            action=Action.WORK,
-            work=put_into(name, homes),
+            action=LocalWork(put_into(name, homes)),
             cancel=stays,
             changes=(stored(name),),
         )
@@ -296,8 +299,7 @@ def off_the_cluster(decided: BackupDecision) -> tuple[Step, ...]:
             key="bring",
             title="Copy to this machine",
             why=f"A backup on {host} alone is lost with it. SHA-256 is compared on both sides.",
-            action=Action.WORK,
-            work=download.download_files(decided),
+            action=LocalWork(download.download_files(decided)),
             cancel=stays,
             skippable=False,
             changes=(),
@@ -306,8 +308,7 @@ def off_the_cluster(decided: BackupDecision) -> tuple[Step, ...]:
             key="prove",
             title="Verify the backup",
             why="Every page of the database is read: checksum, structure, revision, members, cluster.",
-            action=Action.WORK,
-            work=download.prove_here(homes),
+            action=LocalWork(download.prove_here(homes)),
             cancel=stays,
             skippable=False,
             changes=(),
@@ -318,8 +319,7 @@ def off_the_cluster(decided: BackupDecision) -> tuple[Step, ...]:
             key="manifest",
             title="Write the manifest to every copy",
             why="A restore reads from it what was verified, and where the copies are.",
-            action=Action.WORK,
-            work=verified_copies.put_manifest(homes, decided),
+            action=LocalWork(verified_copies.put_manifest(homes, decided)),
             cancel=stays,
             changes=(verified_copies.WRITTEN,),
         ),
@@ -332,10 +332,9 @@ def _afterwards(cluster: str, decided: BackupDecision) -> tuple[Step, ...]:
         key="thin",
         title="Remove old backups",
         why="The configured rules decide. The last verified backup always stays.",
-        action=Action.WORK,
+        action=LocalWork(pruning.work),
         gate=Gate(GateKind.CONFIRM, prompt="What the rules remove is listed first.", optional=True),
         ask=pruning.ask,
-        work=pruning.work,
         cancel="What is removed stays removed.",
         changes=(REMOVED,),
     )
@@ -343,25 +342,22 @@ def _afterwards(cluster: str, decided: BackupDecision) -> tuple[Step, ...]:
         key="verdict",
         title="Check if a node can reboot",
         why=f"A backup alone does not mean that {cluster} tolerates a failure.",
-        action=Action.WORK,
-        work=_verdict(decided),
+        action=LocalWork(_verdict(decided)),
         skippable=False,
         changes=(),
     )
     return (*((prune,) if decided.thin else ()), verdict)
 
 
-def _verdict(decided: BackupDecision) -> Callable[[StepContext, Reporter], CheckResult]:
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        world.look_at_places(LOOK)
-        view = world.look_again(AGAIN)
-        answer = safe_to_take_one_down(view)
-        for reason in answer.reasons:
-            report.say(reason.sentence)
-        manifest = verified_copies.manifest_of(world, decided)
-        second, locations = copied_to(decided, world), world.backup_locations
-        there = verified_copies.whereabouts(view, locations, manifest, decided.stores, second)
-        sentence = f"The backup is verified and {there} {why_missing(decided, world)}".rstrip()
-        return CheckResult(True, f"{sentence} {answer.sentence}")
-
-    return work
+@deferred_work
+def _verdict(world: StepContext, report: Reporter, decided: BackupDecision) -> CheckResult:
+    world.look_at_places(LOOK)
+    view = world.look_again(AGAIN)
+    answer = safe_to_take_one_down(view)
+    for reason in answer.reasons:
+        report.say(reason.sentence)
+    manifest = verified_copies.manifest_of(world, decided)
+    second, locations = copied_to(decided, world), world.backup_locations
+    there = verified_copies.whereabouts(view, locations, manifest, decided.stores, second)
+    sentence = f"The backup is verified and {there} {why_missing(decided, world)}".rstrip()
+    return CheckResult(True, f"{sentence} {answer.sentence}")

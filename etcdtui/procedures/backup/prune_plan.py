@@ -10,9 +10,9 @@ from etcdtui.errors import NotAllowed
 from etcdtui.model.backups.retention import Rule, rule_of_words
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup.prune_steps import REMOVED, Thinning, sure_of_the_time, written
-from etcdtui.procedures.engine.procedure import Gate, Labelled, Procedure, Step
+from etcdtui.procedures.engine.procedure import Gate, Labelled, LocalWork, Procedure, Step
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.text import listed
 
@@ -56,10 +56,9 @@ def _procedure(procedure_id: str, cluster: str, rules: str) -> Procedure:
         key="thin",
         title="Remove old backups",
         why="The last verified backup always stays, as does every backup of another cluster.",
-        action=Action.WORK,
+        action=LocalWork(thinning.work),
         gate=Gate(GateKind.CONFIRM, prompt="What the rules remove is listed first."),
         ask=thinning.ask,
-        work=thinning.work,
         cancel="What is removed stays removed.",
         skippable=False,
         changes=(REMOVED,),

@@ -19,8 +19,8 @@ from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.backup.download import FoldersOf
 from etcdtui.procedures.engine import debug_pods
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.procedure import Check, Reporter, Step, StepContext, Work
-from etcdtui.procedures.states import Action
+from etcdtui.procedures.engine.deferred import deferred, deferred_work
+from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
 from etcdtui.text import size
 
 KEY: Final = "second node"
@@ -53,10 +53,9 @@ def second_steps(decided: BackupDecision, homes_of: FoldersOf) -> tuple[Step, ..
         key=KEY,
         title=phase,
         why=f"{decided.host} and this machine may both be lost. SHA-256 is compared on both sides.",
-        action=Action.WORK,
+        action=LocalWork(_copy(decided, homes_of)),
         host=host,
         skip_if=_unopened(host) if decided.second_pod else None,
-        work=_copy(decided, homes_of),
         cancel=f"What was copied stays on {host}; :resume continues from there.",
         phase=phase,
         changes=(Change("a copy of the backup is in its backup folder", host=host),),
@@ -78,34 +77,30 @@ def why_missing(decided: BackupDecision, world: StepContext) -> str:
     return f"There is none on {decided.second}. {world.sentence_of(KEY).rstrip('.')}."
 
 
-def _unopened(host: str) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        if debug_pods.opened(world, host):
-            return CheckResult(False, f"{host} has a debug pod.")
-        return CheckResult(True, f"there is no debug pod on {host}.")
-
-    return check
+@deferred
+def _unopened(world: StepContext, host: str) -> CheckResult:
+    if debug_pods.opened(world, host):
+        return CheckResult(False, f"{host} has a debug pod.")
+    return CheckResult(True, f"there is no debug pod on {host}.")
 
 
-def _copy(decided: BackupDecision, homes_of: FoldersOf) -> Work:
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        homes, host, layout = homes_of(world), decided.second, world.layout_of(decided.second)
-        with alone_in(homes.folder):
-            path, manifest = manifests.kept(homes.folder)
-            total = sum(file.size for file in manifest.files)
-            # Half of what the plan wanted, because a part may be there from an interrupted attempt.
-            unfit = _unfit(world.look_again(AGAIN), host, layout, total + choice.RESERVE)
-            if unfit:
-                return CheckResult(False, f"{unfit}.")
-            # A folder of its own, because backups of several hosts may have the same names.
-            folder = f"{layout.at(layout.backups)}/{homes.folder.name}"
-            copy_to_host(world.runner(host), layout.sudo, manifest.files, homes.folder, folder, report)
-            copy = Copy(host, folder, manifests.moment(world.now()), "sha256 made there")
-            manifests.note_copy(path, manifest, copy)
-        said = f"Both files ({size(total)}) are in {folder} on {host}, SHA-256 compared."
-        return CheckResult(True, said, {COPIED: folder})
-
-    return work
+@deferred_work
+def _copy(world: StepContext, report: Reporter, decided: BackupDecision, homes_of: FoldersOf) -> CheckResult:
+    homes, host, layout = homes_of(world), decided.second, world.layout_of(decided.second)
+    with alone_in(homes.folder):
+        path, manifest = manifests.kept(homes.folder)
+        total = sum(file.size for file in manifest.files)
+        # Half of what the plan wanted, because a part may be there from an interrupted attempt.
+        unfit = _unfit(world.look_again(AGAIN), host, layout, total + choice.RESERVE)
+        if unfit:
+            return CheckResult(False, f"{unfit}.")
+        # A folder of its own, because backups of several hosts may have the same names.
+        folder = f"{layout.at(layout.backups)}/{homes.folder.name}"
+        copy_to_host(world.runner(host), layout.sudo, manifest.files, homes.folder, folder, report)
+        copy = Copy(host, folder, manifests.moment(world.now()), "sha256 made there")
+        manifests.note_copy(path, manifest, copy)
+    said = f"Both files ({size(total)}) are in {folder} on {host}, SHA-256 compared."
+    return CheckResult(True, said, {COPIED: folder})
 
 
 def _unfit(view: ClusterView, name: str, layout: Layout, need: int) -> str:

@@ -13,7 +13,8 @@ from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.decision import BackupFolders
 from etcdtui.procedures.backup.download import FoldersOf
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.procedure import Reporter, StepContext, Work
+from etcdtui.procedures.engine.deferred import deferred_work
+from etcdtui.procedures.engine.procedure import Reporter, StepContext
 from etcdtui.stores.backup_locations import ConfiguredStore
 from etcdtui.stores.base import Item, Store, Uploaded, already_in, upload
 from etcdtui.text import listed, size
@@ -24,15 +25,12 @@ def stored(name: str) -> Change:
     return Change(f"a copy of the backup is in “{name}”")
 
 
-def put_into(name: str, homes_of: FoldersOf) -> Work:
+@deferred_work
+def put_into(world: StepContext, report: Reporter, name: str, homes_of: FoldersOf) -> CheckResult:
     """Upload both files to one store and verify them there; the local manifest lists the copy."""
-
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        homes = homes_of(world)
-        with alone_in(homes.folder):
-            return _put(world, report, homes, name)
-
-    return work
+    homes = homes_of(world)
+    with alone_in(homes.folder):
+        return _put(world, report, homes, name)
 
 
 def _put(world: StepContext, report: Reporter, homes: BackupFolders, name: str) -> CheckResult:

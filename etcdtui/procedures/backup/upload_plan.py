@@ -17,9 +17,8 @@ from etcdtui.procedures.backup.decision import BackupFolders
 from etcdtui.procedures.backup.prune_steps import LOOK
 from etcdtui.procedures.backup.store_copies import put_into, stored
 from etcdtui.procedures.backup.verified_copies import WRITTEN, put_manifest, whereabouts
-from etcdtui.procedures.engine.procedure import Procedure, Reporter, Step, StepContext
+from etcdtui.procedures.engine.procedure import LocalWork, Procedure, Reporter, Step, StepContext
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.states import Action
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.text import listed
 
@@ -81,8 +80,7 @@ def _procedure(
             key=f"store {name}",
             title=f"Upload to “{name}”",
             why=f"“{name}” does not have this backup. What it then has is compared with the files here.",
-            action=Action.WORK,
-            work=put_into(name, homes),
+            action=LocalWork(put_into(name, homes)),
             cancel=stays,
             changes=(stored(name),),
         )
@@ -92,8 +90,7 @@ def _procedure(
         key="manifest",
         title="Write the manifest to every copy",
         why="Only a copy with its manifest is verified.",
-        action=Action.WORK,
-        work=put_manifest(homes),
+        action=LocalWork(put_manifest(homes)),
         cancel=stays,
         skippable=False,
         changes=(WRITTEN,),
@@ -108,8 +105,7 @@ def _procedure(
         key="end",
         title="List the verified copies",
         why="Every place is listed again.",
-        action=Action.WORK,
-        work=said,
+        action=LocalWork(said),
         skippable=False,
         changes=(),
     )

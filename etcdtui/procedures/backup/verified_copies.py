@@ -17,7 +17,8 @@ from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.backup.download import FoldersOf, folders_of
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.procedure import Reporter, StepContext, Work
+from etcdtui.procedures.engine.deferred import deferred_work
+from etcdtui.procedures.engine.procedure import Reporter, StepContext
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.stores.base import Item, Store, upload
 from etcdtui.text import counted, listed
@@ -31,43 +32,42 @@ def manifest_of(world: StepContext, decided: BackupDecision) -> Manifest:
     return manifests.kept(folders_of(decided)(world).folder)[1]
 
 
-def put_manifest(homes_of: FoldersOf, decided: BackupDecision | None = None) -> Work:
+@deferred_work
+def put_manifest(
+    world: StepContext, report: Reporter, homes_of: FoldersOf, decided: BackupDecision | None = None
+) -> CheckResult:
     """Write the final manifest beside all copies, on hosts only for the run that ``decided`` on them. Only a
     copy with a manifest counts."""
-
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        homes = homes_of(world)
-        path, manifest, raw = manifests.kept_as_written(homes.folder)
-        digest = sha256(raw).hexdigest()
-        done = [HERE]
-        failed: list[str] = []
-        for host, folder in _on_hosts(decided, manifest):
-            there, sudo = f"{folder}/{path.name}", world.layout_of(host).sudo
-            try:
-                manifests.place_on_host(world.runner(host), sudo, there, raw, digest)
-                done.append(Location(LocationKind.HOST, host))
-            except EtcdTuiError as exc:
-                failed.append(str(exc))
-        item = Item(path, f"{homes.prefix}/{path.name}", digest)
-        for copy in manifest.copies:
-            configured = next((s for s in world.backup_locations.stores if s.name == copy.place), None)
-            if configured is None:
+    homes = homes_of(world)
+    path, manifest, raw = manifests.kept_as_written(homes.folder)
+    digest = sha256(raw).hexdigest()
+    done = [HERE]
+    failed: list[str] = []
+    for host, folder in _on_hosts(decided, manifest):
+        there, sudo = f"{folder}/{path.name}", world.layout_of(host).sudo
+        try:
+            manifests.place_on_host(world.runner(host), sudo, there, raw, digest)
+            done.append(Location(LocationKind.HOST, host))
+        except EtcdTuiError as exc:
+            failed.append(str(exc))
+    item = Item(path, f"{homes.prefix}/{path.name}", digest)
+    for copy in manifest.copies:
+        configured = next((s for s in world.backup_locations.stores if s.name == copy.place), None)
+        if configured is None:
+            continue
+        try:
+            store, names = configured.open(), [file.name for file in _files(manifest, copy)]
+            if gone := [name for name in names if store.stat(f"{homes.prefix}/{name}") is None]:
+                report.say(f"{configured.name} no longer has {listed(gone)}: no manifest is put there.")
                 continue
-            try:
-                store, names = configured.open(), [file.name for file in _files(manifest, copy)]
-                if gone := [name for name in names if store.stat(f"{homes.prefix}/{name}") is None]:
-                    report.say(f"{configured.name} no longer has {listed(gone)}: no manifest is put there.")
-                    continue
-                _renew(store, item, manifest, report)
-                done.append(Location(LocationKind.STORE, configured.name))
-            except EtcdTuiError as exc:
-                failed.append(str(exc))
-        where = listed([_at(place) for place in done])
-        if failed:
-            return CheckResult(False, f"The manifest is only stored {where}: {' '.join(failed)}")
-        return CheckResult(True, f"The manifest is stored {where}.")
-
-    return work
+            _renew(store, item, manifest, report)
+            done.append(Location(LocationKind.STORE, configured.name))
+        except EtcdTuiError as exc:
+            failed.append(str(exc))
+    where = listed([_at(place) for place in done])
+    if failed:
+        return CheckResult(False, f"The manifest is only stored {where}: {' '.join(failed)}")
+    return CheckResult(True, f"The manifest is stored {where}.")
 
 
 def _on_hosts(decided: BackupDecision | None, manifest: Manifest) -> Iterator[tuple[str, str]]:

@@ -3,23 +3,26 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
 from typing import Any
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.cluster.reach import Reach
-from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.probe import Probe
-from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.history import RunHistory
-from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Failure, Gate, KubernetesApi, Step
+from etcdtui.procedures.engine.procedure import (
+    Check,
+    ClusterAccess,
+    Failure,
+    Gate,
+    Goal,
+    HostCommand,
+    HostJob,
+    LocalWork,
+    ManualTask,
+    Step,
+)
 from etcdtui.procedures.engine.session import CancelAsked, RunSession, Stopwatch
 from etcdtui.procedures.engine.step_outcome import NotNeeded, choices_of, turn
-from etcdtui.procedures.states import Action, Choice, Ending, StepState
-from etcdtui.remote.runner import Runner
-from etcdtui.stores.backup_locations import BackupLocations
+from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.text import age
 
 
@@ -29,42 +32,8 @@ class RunContext:
     def __init__(self, world: ClusterAccess, history: RunHistory) -> None:
         self._world, self._history = world, history
 
-    def view(self) -> ClusterView:
-        return self._world.view()
-
-    def look_again(self, timeout: float) -> ClusterView:
-        return self._world.look_again(timeout)
-
-    @property
-    def backup_locations(self) -> BackupLocations:
-        return self._world.backup_locations
-
-    def look_at_places(self, timeout: float) -> ClusterView:
-        return self._world.look_at_places(timeout)
-
-    def layout_of(self, host: str) -> Layout:
-        return self._world.layout_of(host)
-
-    def runner(self, host: str) -> Runner:
-        return self._world.runner(host)
-
-    def open_host(self, host: str) -> Reach:
-        return self._world.open_host(host)
-
-    def shut_hosts(self) -> None:
-        self._world.shut_hosts()
-
-    def now(self) -> float:
-        return self._world.now()
-
-    def etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
-        return self._world.etcdctl(avoid)
-
-    def objects(self) -> KubernetesApi:
-        return self._world.objects()
-
-    def examine(self, member_id: int, hear: Callable[[Probe], None]) -> Probe:
-        return self._world.examine(member_id, hear)
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._world, name)  # all that ``ClusterAccess`` declares
 
     def output_of(self, step: str) -> str:
         return self._history.of(step).said
@@ -108,9 +77,9 @@ class Checker:
 
     def more(self, step: Step) -> bool:
         """Whether the step has to run once more, because more has come up."""
-        if step.repeat_if is None:
+        if not isinstance(step.action, LocalWork) or step.action.repeat_if is None:
             return False
-        verdict = self.check(step, step.repeat_if, "Checking for more")
+        verdict = self.check(step, step.action.repeat_if, "Checking for more")
         self._note(step, "again", verdict)
         return verdict.allowed
 
@@ -154,17 +123,17 @@ class Checker:
 
     def afterwards(self, step: Step) -> str:
         """The state after a cancelled step, as a sentence."""
-        if step.after_cancel is None:
+        if not isinstance(step.action, HostJob) or step.action.after_cancel is None:
             return ""
-        verdict = self.check(step, step.after_cancel, "Checking what was left behind", cut=False)
+        verdict = self.check(step, step.action.after_cancel, "Checking what was left behind", cut=False)
         self._note(step, "after cancel", verdict)
         return verdict.reason
 
     def examine(self, step: Step, status: int, said: str) -> Failure | None:
         """What the failed command left on the host; None if the step has no such check."""
-        if step.examine is None:
+        if not isinstance(step.action, HostJob) or step.action.examine is None:
             return None
-        look = step.examine
+        look = step.action.examine
         found = self._session.during(
             step, lambda: look(self.context, status, said), "Checking what was left behind"
         )
@@ -201,8 +170,9 @@ class Checker:
 class _Wait:
     """One verification, which keeps polling while the user is asked whether to continue waiting."""
 
-    def __init__(self, checker: Checker, session: RunSession, step: Step, check: Check) -> None:
-        self._checker, self._session, self._step, self._check = checker, session, step, check
+    def __init__(self, checker: Checker, session: RunSession, step: Step, goal: Goal) -> None:
+        self._checker, self._session, self._step, self._goal = checker, session, step, goal
+        self._manual = isinstance(step.action, ManualTask)
         self._choices: tuple[Choice, ...] = ()
         self._state = StepState.VERIFYING
         self._seen = ""
@@ -214,7 +184,7 @@ class _Wait:
         while True:
             # The last result stays on the screen during the next query.
             self._checker.look_again(self._step, self._awaiting())
-            verdict = self._checker.check(self._step, self._check, self._awaiting())
+            verdict = self._checker.check(self._step, self._goal.check, self._awaiting())
             if verdict.allowed or verdict.reason != self._seen:
                 self._session.note(
                     "verdict", self._step, check="verify", allowed=verdict.allowed, reason=verdict.reason
@@ -228,7 +198,7 @@ class _Wait:
     def _announce(self) -> None:
         step = self._step
         self._patience_from = time.monotonic()
-        if step.action is Action.HUMAN:
+        if self._manual:
             self._state, self._choices = StepState.WAITING, choices_of(step)
             words = f"{step.title}. etcdtui waits until that is done."
             self._session.offer(step, self._state, words, self._choices)
@@ -238,17 +208,17 @@ class _Wait:
 
     def _lose_patience(self) -> None:
         waited = time.monotonic() - self._patience_from
-        if waited < self._step.verify_timeout:
+        if waited < self._goal.timeout:
             return
         step, session = self._step, self._session
-        if step.action is Action.HUMAN:
+        if self._manual:
             self._patience_from = time.monotonic()
             words = f"{step.title}. Still waiting: {self._seen}{self._ways()}"
             session.offer(step, self._state, words, self._choices)
-        elif step.action is Action.CHECK and not self._choices:
+        elif step.action is None and not self._choices:
             self._choices = choices_of(step, Choice.WAIT)
             self._state = StepState.FAILED
-            waited_for = f" Waited for {age(waited)}." if step.usual_seconds else ""
+            waited_for = f" Waited for {age(waited)}." if self._goal.usual_seconds else ""
             session.offer(step, self._state, f"{self._seen}{waited_for}{self._ways()}", self._choices)
         elif not self._choices:
             self._choices = choices_of(step, Choice.WAIT, Choice.RETRY)
@@ -256,15 +226,17 @@ class _Wait:
             session.offer(step, self._state, self._impatient(waited), self._choices)
 
     def _impatient(self, waited: float) -> str:
-        ran = "The command ran, but after" if self._step.action in {Action.COMMAND, Action.JOB} else "After"
+        ran = (
+            "The command ran, but after" if isinstance(self._step.action, HostCommand | HostJob) else "After"
+        )
         late = f"{ran} {age(waited)} the result is still missing"
         return f"{late}: {self._seen}{self._ways()}"
 
     def _ways(self) -> str:
         """The usual duration, and the alternatives to waiting."""
-        step = self._step
-        usual = f" Usually it takes up to {age(step.usual_seconds)}." if step.usual_seconds else ""
-        return f"{usual} {step.alternatives}".rstrip()
+        goal = self._goal
+        usual = f" Usually it takes up to {age(goal.usual_seconds)}." if goal.usual_seconds else ""
+        return f"{usual} {goal.alternatives}".rstrip()
 
     def _listen(self) -> None:
         session, step = self._session, self._step
@@ -278,8 +250,8 @@ class _Wait:
                 continue
             if not session.acceptable(step, self._state, answer, self._choices):
                 continue
-            ending = Ending.FAILED if step.action is Action.CHECK else Ending.STOPPED
-            if step.action is Action.HUMAN and not session.history.touched:
+            ending = Ending.FAILED if step.action is None else Ending.STOPPED
+            if self._manual and not session.history.touched:
                 ending = Ending.CANCELLED  # no command has run: there is nothing to resume
             turn(answer, ending, f"Stopped at “{step.title}”: {self._seen}")
             self._announce()
@@ -288,5 +260,5 @@ class _Wait:
     def _awaiting(self) -> str:
         if self._seen:
             return self._seen
-        usual = f", usually within {age(self._step.usual_seconds)}" if self._step.usual_seconds else ""
-        return f"{'Waiting for you' if self._step.action is Action.HUMAN else 'Checking the result'}{usual}"
+        usual = f", usually within {age(self._goal.usual_seconds)}" if self._goal.usual_seconds else ""
+        return f"{'Waiting for you' if self._manual else 'Checking the result'}{usual}"

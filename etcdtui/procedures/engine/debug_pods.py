@@ -4,7 +4,7 @@ pods are deleted when the procedure ends."""
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from etcdtui.model.cluster.quorum import CheckResult
@@ -12,8 +12,8 @@ from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.openshift.debug_pod import typed
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.procedure import Procedure, Reporter, Step, StepContext
-from etcdtui.procedures.states import Action
+from etcdtui.procedures.engine.deferred import deferred_work
+from etcdtui.procedures.engine.procedure import LocalWork, Procedure, Reporter, Step, StepContext
 
 PARAMETER = "debug_pods"
 REACH = "reach"  # fact of a step that opened a pod
@@ -61,27 +61,22 @@ def step(host: str, node: str) -> Step:
         why=f"{host} is reached through the API alone. A privileged pod, as this command makes one, has the "
         "host's files; its image is that of etcd's own pod there. It is removed at the end, and ends by "
         "itself if etcdtui vanishes.",
-        action=Action.WORK,
+        action=LocalWork(_opened(host), argv=typed(node), transient=True),
         host=host,
-        argv=typed(node),
-        work=_opened(host),
         cancel="Stops before anything else runs; the pod is removed.",
         skippable=False,
         changes=(Change("a debug pod runs there until the end", host=host),),
-        anew=True,
     )
 
 
-def _opened(host: str) -> Callable[[StepContext, Reporter], CheckResult]:
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        reach = world.open_host(host)
-        end = time.monotonic() + LOOK
-        while not _seen(world.view().hosts, host) and time.monotonic() < end:
-            world.look_again(1.0)
-        how = "a debug pod" if reach is Reach.DEBUG_POD else "SSH"
-        return CheckResult(True, f"Commands run on {host} through {how}.", {REACH: reach.value})
-
-    return work
+@deferred_work
+def _opened(world: StepContext, report: Reporter, host: str) -> CheckResult:
+    reach = world.open_host(host)
+    end = time.monotonic() + LOOK
+    while not _seen(world.view().hosts, host) and time.monotonic() < end:
+        world.look_again(1.0)
+    how = "a debug pod" if reach is Reach.DEBUG_POD else "SSH"
+    return CheckResult(True, f"Commands run on {host} through {how}.", {REACH: reach.value})
 
 
 def _seen(hosts: Sequence[HostView], name: str) -> bool:

@@ -24,6 +24,9 @@ from etcdtui.procedures.engine.procedure import (
     ClusterAccess,
     Event,
     Finished,
+    HostCommand,
+    HostJob,
+    LocalWork,
     Procedure,
     Step,
     UserAnswer,
@@ -40,7 +43,7 @@ from etcdtui.procedures.engine.step_outcome import (
 )
 from etcdtui.procedures.journal.reader import JournalError
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.states import Action, Choice, Ending, GateKind, StepState
+from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
 from etcdtui.remote.jobs import Job
 from etcdtui.text import clean, counted, listed
 
@@ -158,7 +161,7 @@ class _StepSequence:
         for step in self._procedure.steps:
             self._step = step
             past = self._session.history.of(step.key)
-            if past.settled and not step.anew:
+            if past.settled and not step.transient:
                 self._session.tell(self._session.settled(step))
             else:
                 self._complete(step)
@@ -190,7 +193,7 @@ class _StepSequence:
                 continue
             except Retry:
                 if past.announced and (
-                    past.confirmed or past.status is not None or step.action is Action.COMMAND
+                    past.confirmed or past.status is not None or isinstance(step.action, HostCommand)
                 ):
                     self._session.note("attempt", step, number=past.attempt + 1)
             except Skipped as skipped:
@@ -226,13 +229,14 @@ class _StepSequence:
             return proven
         if ended is not None:
             return CheckResult(True, f"The command on {step.host} succeeded.")
-        return self._worked if step.action is Action.WORK else self._checker.found
+        return self._worked if isinstance(step.action, LocalWork) else self._checker.found
 
     def _already(self, step: Step, past: StepHistory) -> CheckResult | None:
-        if past.announced and step.action in {Action.JOB, Action.WORK}:
+        if past.announced and isinstance(step.action, HostJob | LocalWork):
             return None  # a job knows its own state, and repeatable work finds what it has already done
         already = self._checker.already(step)
-        if already is None and past.announced and step.already_done is None and not step.repeatable:
+        repeatable = isinstance(step.action, HostCommand) and step.action.repeatable
+        if already is None and past.announced and step.already_done is None and not repeatable:
             stuck(
                 self._session,
                 step,
@@ -242,7 +246,7 @@ class _StepSequence:
         return already
 
     def _execute(self, step: Step, past: StepHistory) -> Ended | None:
-        if step.action is Action.JOB and past.announced:
+        if isinstance(step.action, HostJob) and past.announced:
             ended = self._executor.pick_up(step, past)
             if ended is not None:
                 return ended
@@ -252,12 +256,12 @@ class _StepSequence:
             self._refuse(step, past)
         self._session.go_on()
         match step.action:
-            case Action.COMMAND:
-                return self._executor.command(step)
-            case Action.JOB:
+            case HostCommand(timeout=timeout):
+                return self._executor.command(step, timeout)
+            case HostJob():
                 return self._executor.job(step, past, partial(self._refuse, step, past))
-            case Action.WORK:
-                self._worked = self._executor.work(step, partial(self._refuse, step, past))
+            case LocalWork(run=work):
+                self._worked = self._executor.work(step, work, partial(self._refuse, step, past))
         return None
 
     # -- before
@@ -269,7 +273,7 @@ class _StepSequence:
         reason = self._checker.refusal(step)
         if reason is None:
             return
-        if step.action is Action.JOB and past.announced and self._executor.began(step, past):
+        if isinstance(step.action, HostJob) and past.announced and self._executor.began(step, past):
             raise Retry  # the job had started after all; the precheck failed because of it
         if not self._session.history.touched:
             self._session.change(step, StepState.FAILED, reason)
@@ -364,7 +368,7 @@ class _StepSequence:
     def _at_work(self) -> str:
         """The host on which the present step's command may still run, or empty."""
         step = self._step
-        if step is None or step.action is not Action.JOB:
+        if step is None or not isinstance(step.action, HostJob):
             return ""
         past = self._session.history.of(step.key)
         return step.host if past.announced and past.status is None else ""

@@ -10,7 +10,7 @@ from etcdtui.procedures.engine.checks import RunContext
 from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.engine.job_follower import Ended, Follower, Jobs, Lost, job_of
 from etcdtui.procedures.engine.local_work import ChecksOutdated, Worker
-from etcdtui.procedures.engine.procedure import Step, StepChanged
+from etcdtui.procedures.engine.procedure import Step, StepChanged, Work
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.engine.step_outcome import stuck, unsure
 from etcdtui.procedures.journal.reader import JournalError
@@ -23,7 +23,7 @@ class Executor:
     def __init__(self, procedure_id: str, session: RunSession, jobs: Jobs, context: RunContext) -> None:
         self._procedure_id, self._session, self._jobs, self._context = procedure_id, session, jobs, context
 
-    def command(self, step: Step) -> Ended:
+    def command(self, step: Step, timeout: float) -> Ended:
         """Run a short command to its end."""
         session, runner = self._session, self._context.runner(step.host)
         session.begin()
@@ -32,7 +32,7 @@ class Executor:
         try:
             done = session.during(
                 step,
-                lambda: runner.run(step.argv, timeout=step.timeout),
+                lambda: runner.run(step.argv, timeout=timeout),
                 f"Waiting for the command on {step.host}",
                 cut=False,
             )
@@ -48,16 +48,16 @@ class Executor:
         session.note("ended", step, status=done.status, stdout=done.out(), stderr=done.err())
         return Ended(done.status, done.out() + done.err())
 
-    def work(self, step: Step, check_again: Callable[[], None]) -> CheckResult:
+    def work(self, step: Step, work: Work, check_again: Callable[[], None]) -> CheckResult:
         """Do a piece of local work; returns its result. After an outage ``check_again`` repeats the checks,
         then the work starts again."""
         session = self._session
         session.begin()
         session.change(step, StepState.RUNNING)
-        session.note("work", step, **({"passing": True} if step.anew else {}))
+        session.note("work", step, **({"passing": True} if step.transient else {}))
         while True:
             try:
-                verdict = Worker(session, self._context, step).run()
+                verdict = Worker(session, self._context, step).run(work)
             except ChecksOutdated:
                 check_again()
                 continue
@@ -103,7 +103,7 @@ class Executor:
     def _stuck(self, step: Step, follower: Follower, exc: Lost | EtcdTuiError) -> Ended:
         """A vanished job is examined like a failed one, if the step supports that."""
         if isinstance(exc, Lost):
-            if exc.begun and step.examine is not None:
+            if exc.begun and follower.examines:
                 return follower.gone()
         elif self._session.history.of(step.key).confirmed:
             unsure(self._session, step, f"{exc} Its command may still run on {step.host}.")

@@ -12,7 +12,7 @@ from functools import partial
 from typing import Protocol
 
 from etcdtui.errors import EtcdTuiError, Unreachable
-from etcdtui.procedures.engine.procedure import Step, StepChanged, StepContext
+from etcdtui.procedures.engine.procedure import HostCommand, HostJob, Step, StepChanged, StepContext, Watch
 from etcdtui.procedures.engine.session import CancelAsked, LeftRunning, RunSession, Stopwatch
 from etcdtui.procedures.journal.reader import TAIL
 from etcdtui.procedures.states import Choice, StepState
@@ -54,7 +54,8 @@ def job_of(procedure: str, step: Step, attempt: int) -> Job:
     if len(name) > LONGEST_ID:
         digest = hashlib.sha256(name.encode()).hexdigest()[:12]
         name = f"{name[: LONGEST_ID - 13]}-{digest}"
-    return Job(name, step.directory, step.argv)
+    assert isinstance(step.action, HostJob)
+    return Job(name, step.action.directory, step.argv)
 
 
 def is_of(job: str, procedure: str) -> bool:
@@ -105,8 +106,8 @@ class OutputLines:
 class _Watching:
     """Periodic status of a job, with a single alarm when it deviates from the usual."""
 
-    def __init__(self, session: RunSession, step: Step, context: StepContext) -> None:
-        self._session, self._step, self._context = session, step, context
+    def __init__(self, session: RunSession, step: Step, watch: Watch, context: StepContext) -> None:
+        self._session, self._step, self._watch, self._context = session, step, watch, context
         self._heard, self._since = "", time.monotonic()
         self._next = 0.0
         self._about: str | None = None
@@ -117,13 +118,15 @@ class _Watching:
         now = time.monotonic()
         if output != self._heard:
             self._heard, self._since = output, now
-        watch = self._step.watch
-        if now < self._next or watch is None:
+        if now < self._next:
             return
         self._next = now + self._session.pace.watch
         try:
             sight = self._session.during(
-                self._step, lambda: watch(self._context, output, now - self._since), self.seen, cut=False
+                self._step,
+                lambda: self._watch(self._context, output, now - self._since),
+                self.seen,
+                cut=False,
             )
         except EtcdTuiError:
             return  # the follower itself reports an unreachable host
@@ -148,7 +151,10 @@ class Follower:
     ) -> None:
         self._session, self._jobs, self._runner = session, jobs, runner
         self._step, self._job = step, job
-        self._watch = _Watching(session, step, context) if step.watch and context else None
+        action = step.action
+        assert isinstance(action, HostJob)
+        self._measure, self.examines = action.measure, action.examine is not None
+        self._watch = _Watching(session, step, action.watch, context) if action.watch and context else None
         self._out, self._err = (
             OutputLines(session, step, stderr=False),
             OutputLines(session, step, stderr=True),
@@ -172,7 +178,7 @@ class Follower:
         """
         step, session = self._step, self._session
         waited = Stopwatch()
-        baseline = self._baseline() if step.measure else 0
+        baseline = self._baseline() if self._measure else 0
         if waited.seconds > session.pace.stale:
             check_again()
         where = {"job": self._job.id, "directory": self._job.directory}
@@ -248,7 +254,7 @@ class Follower:
         return state
 
     def _look(self, *, measure_only: bool = False) -> JobState:
-        measure = self._step.measure
+        measure = self._measure
         prefix = f"{measure.directory.rstrip('/')}/{measure.prefix}" if measure else None
         big = 1 << 62
         return self._jobs.look(
@@ -365,7 +371,8 @@ class Follower:
 
 def failure(step: Step, ended: Ended) -> str:
     """The failure of a command as a sentence."""
-    explained = step.explain(ended.status, ended.said) if step.explain else ""
+    explain = step.action.explain if isinstance(step.action, HostCommand | HostJob) else None
+    explained = explain(ended.status, ended.said) if explain else ""
     if explained:
         return explained
     lines = [line for line in ended.said.splitlines() if line.strip()]

@@ -8,7 +8,7 @@ from etcdtui.errors import Cancelled
 from etcdtui.local_files import Moved
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.checks import RunContext
-from etcdtui.procedures.engine.procedure import Step
+from etcdtui.procedures.engine.procedure import Step, Work
 from etcdtui.procedures.engine.session import CancelAsked, LeftRunning, RunSession
 
 LETTING_GO = 5.0  # seconds for cancelled work to close its files
@@ -54,11 +54,9 @@ class Worker:
         else:
             self._session.moved(self._step, self._moved)
 
-    def run(self) -> CheckResult:
+    def run(self, work: Work) -> CheckResult:
         """Its result. Raises the work's errors, ChecksOutdated, and after stopping it LeftRunning or
         CancelAsked."""
-        work = self._step.work
-        assert work is not None
         ended = threading.Event()
 
         def call() -> CheckResult:

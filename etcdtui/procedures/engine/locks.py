@@ -21,13 +21,13 @@ from etcdtui.model.cluster.view import FRESH_HOST
 from etcdtui.procedures.engine.history import history_of
 from etcdtui.procedures.engine.job_follower import is_of
 from etcdtui.procedures.engine.leftover_locks import over
-from etcdtui.procedures.engine.procedure import ClusterAccess, Finished, Procedure, Step
+from etcdtui.procedures.engine.procedure import ClusterAccess, Finished, ManualTask, Procedure, Step
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.engine.step_outcome import EndRun, Retry
 from etcdtui.procedures.engine.unfinished_jobs import known_living, unended
 from etcdtui.procedures.journal.reader import HALVES, JournalError, RunRecord
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.states import Action, Choice, Ending, StepState
+from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.remote import lock
 from etcdtui.remote.lock import Claim, LockReply, LockResult
 from etcdtui.text import clean, listed
@@ -77,7 +77,7 @@ class Locks:
         Raises a StepOutcome if another run holds it, or no host can be reached.
         """
         # A step that opens access to a host has to run before that host can be locked.
-        if not self._procedure.locks or step.action in {Action.CHECK, Action.HUMAN} or step.anew:
+        if not self._procedure.locks or isinstance(step.action, ManualTask | None) or step.transient:
             return False
         session, names = self._session, self._names()
         if set(names) - session.history.locked:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol
 
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.local_files import Cancel, Moved
@@ -18,7 +18,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.changes import Change, Changed, recorded
 from etcdtui.procedures.engine.history import RunHistory
-from etcdtui.procedures.states import Action, Choice, Ending, GateKind, StepState
+from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
 from etcdtui.remote.runner import Runner
 from etcdtui.stores.backup_locations import BackupLocations
 
@@ -193,47 +193,98 @@ MOMENT: Final = 2.0  # seconds of a step that declares no duration
 
 
 @dataclass(frozen=True, slots=True)
+class HostCommand:
+    """A command that is short and safe to interrupt: it is run and waited for."""
+
+    word: ClassVar[str] = "command"
+    argv: tuple[str, ...]
+    timeout: float = 30.0  # seconds
+    repeatable: bool = False  # it may run again if it is unknown whether it ran
+    explain: Explain | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class HostJob:
+    """A command that survives a lost connection and the end of etcdtui."""
+
+    word: ClassVar[str] = "job"
+    argv: tuple[str, ...]
+    directory: str = Layout().jobs  # of its record on the host
+    measure: ProgressFiles | None = None
+    expected: int | None = None  # final number of bytes of ``measure``, if known
+    explain: Explain | None = None
+    examine: Examine | None = None
+    watch: Watch | None = None
+    after_cancel: Check | None = None  # determines the state after a cancellation
+
+
+@dataclass(frozen=True, slots=True)
+class LocalWork:
+    """Work that etcdtui does itself. ``argv`` shows how it would be done by hand."""
+
+    word: ClassVar[str] = "work"
+    run: Work
+    argv: tuple[str, ...] = ()
+    repeat_if: Check | None = None  # whether more has come up, so that the step runs again from its gate on
+    transient: bool = False  # its effect ends with the process, so a resumed run does it again
+
+
+@dataclass(frozen=True, slots=True)
+class ManualTask:
+    """What the user does, while the step's goal is polled."""
+
+    word: ClassVar[str] = "human"
+    commands: tuple[ManualCommand, ...] = ()
+    argv: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Goal:
+    """What must hold after a step. After ``timeout`` seconds the user is asked whether to wait longer."""
+
+    check: Check
+    timeout: float = 30.0
+    usual_seconds: float = 0.0
+    alternatives: str = ""  # to waiting longer, as a sentence
+
+
+@dataclass(frozen=True, slots=True)
 class Step:
-    """One step of a procedure."""
+    """One step of a procedure. Without an ``action`` its checks are all that it does."""
 
     key: str
     title: str
     why: str
-    action: Action = Action.CHECK
+    action: HostCommand | HostJob | LocalWork | ManualTask | None = None
     host: str = ""
-    argv: tuple[str, ...] = ()  # shown, and run exactly so
     gate: Gate = field(default_factory=Gate)  # as shown in the plan
     ask: Ask | None = None  # makes the gate when the step is reached, for the state at that moment
-    work: Work | None = None  # what a WORK does
     prechecks: tuple[Check, ...] = ()
     already_done: Check | None = None
     skip_if: Check | None = None  # nothing to do, or impossible: evaluated before everything else
-    # after a successful WORK: whether more has come up, so that the step runs again from its gate on
-    repeat_if: Check | None = None
-    verify: Check | None = None
-    verify_timeout: float = 30.0  # seconds
-    usual_seconds: float = 0.0  # usual duration of the verification
-    alternatives: str = ""  # to waiting longer, as a sentence
-    timeout: float = 30.0  # of a COMMAND, seconds
-    measure: ProgressFiles | None = None
-    expected: int | None = None  # final number of bytes of ``measure``, if known
+    verify: Goal | None = None
     cancel: str = ""  # what a cancellation leaves behind, as a sentence
-    after_cancel: Check | None = None  # determines the state after a cancellation
-    explain: Explain | None = None  # turns known failures of the command into a sentence
-    examine: Examine | None = None  # determines what a failure left on the host
-    watch: Watch | None = None  # status of a running JOB
-    directory: str = "/var/tmp/etcdtui"  # folder on the host with the record of a JOB
     skippable: bool = True  # False: it can be repeated or stopped at, but not skipped
-    repeatable: bool = False  # a COMMAND that may run again if it is unknown whether it ran
     needs_screen: bool = False  # no rule answers its question, so without the screen the answer is no
     phase: str = ""  # steps of one phase share a line of the plan
-    by_hand: tuple[ManualCommand, ...] = ()  # commands of a HUMAN step
     estimate: float = 0.0  # usual seconds of the whole step, without the user's part; 0: a moment
     changes: tuple[Change, ...] | None = None  # changes once it is done; None: not declared
     changed: Changed | None = None  # changes according to its record, if that is more precise
     undoes: str = ""  # key of an earlier step whose changes this one undoes
-    anew: bool = False  # runs again in a resumed run
     added_later: bool = False  # came after a release: a run that was planned without it resumes without it
+
+    @property
+    def argv(self) -> tuple[str, ...]:
+        """The command that is shown; empty if there is none."""
+        return self.action.argv if self.action else ()
+
+    @property
+    def by_hand(self) -> tuple[ManualCommand, ...]:
+        return self.action.commands if isinstance(self.action, ManualTask) else ()
+
+    @property
+    def transient(self) -> bool:
+        return isinstance(self.action, LocalWork) and self.action.transient
 
     @property
     def duration(self) -> float:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, ClassVar, NoReturn
 
-from etcdtui.procedures.engine.procedure import Failure, Finished, Step, UserAnswer
+from etcdtui.procedures.engine.procedure import Failure, Finished, HostJob, Step, UserAnswer
 from etcdtui.procedures.engine.session import RunSession
-from etcdtui.procedures.states import Action, Choice, Ending, StepState
+from etcdtui.procedures.states import Choice, Ending, StepState
 
 
 class StepOutcome(Exception):
@@ -89,7 +89,7 @@ def unsure(session: RunSession, step: Step, sentence: str) -> NoReturn:
     run beside it. Raises a StepOutcome."""
     answer = session.ask(step, StepState.FAILED, sentence, (Choice.RETRY, Choice.STOP))
     if answer.choice is Choice.RETRY:
-        raise SameAttempt if step.action is Action.JOB else Retry
+        raise SameAttempt if isinstance(step.action, HostJob) else Retry
     raise EndRun(Ending.STOPPED, sentence)
 
 

@@ -8,7 +8,8 @@ from typing import Any
 
 from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.procedures.engine.procedure import Check, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.journal.reader import Entry
 from etcdtui.remote import jobs
 from etcdtui.remote.jobs import Job
@@ -80,13 +81,10 @@ def known_living(runner_of: RunnerOf, told: Sequence[UnfinishedJob]) -> str:
     return ""
 
 
-def none_runs(told: Sequence[UnfinishedJob]) -> Check:
+@deferred
+def none_runs(world: StepContext, told: Sequence[UnfinishedJob]) -> CheckResult:
     """A check that every job has ended or is gone, according to its host."""
-
-    def check(world: StepContext) -> CheckResult:
-        said = living(world.runner, told)
-        if said:
-            return CheckResult(False, f"{said} Wait for its end, or end it there.")
-        return CheckResult(True, "No command of the restore runs any more.")
-
-    return check
+    said = living(world.runner, told)
+    if said:
+        return CheckResult(False, f"{said} Wait for its end, or end it there.")
+    return CheckResult(True, "No command of the restore runs any more.")

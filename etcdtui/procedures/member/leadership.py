@@ -15,9 +15,10 @@ from etcdtui.model.cluster.health import MemberHealth, in_words, judge
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.procedure import Check, Gate, Procedure, Step, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Procedure, Step, StepContext
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.text import clean
 
 KIND = "leadership"
@@ -122,14 +123,12 @@ def _procedure(
         key="move",
         title=f"Move leadership to {moved.name}",
         why="It takes milliseconds, without an election. Clients may repeat a request.",
-        action=Action.COMMAND,
+        action=HostCommand(moved.argv, explain=explain(moved)),
         host=moved.host,
-        argv=moved.argv,
         gate=_gate(name, moved),
         prechecks=(still_leads(leader, name), fit_to_lead(moved)),
         already_done=leads(moved),
-        verify=leads(moved),
-        explain=explain(moved),
+        verify=Goal(leads(moved)),
         skippable=False,
         changes=(led_by(moved, name),),
     )
@@ -169,51 +168,41 @@ def may_lead(view: ClusterView, member_id: int, name: str) -> CheckResult:
     return CheckResult(True, f"{name} can become leader.")
 
 
-def fit_to_lead(moved: Move) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        return may_lead(world.view(), moved.to, moved.name)
-
-    return check
+@deferred
+def fit_to_lead(world: StepContext, moved: Move) -> CheckResult:
+    return may_lead(world.view(), moved.to, moved.name)
 
 
-def still_leads(member_id: int, name: str) -> Check:
+@deferred
+def still_leads(world: StepContext, member_id: int, name: str) -> CheckResult:
     """The member queried by the command is still the leader."""
-
-    def check(world: StepContext) -> CheckResult:
-        leader = judge(world.view()).leader
-        if leader is None:
-            return CheckResult(False, "No member is known to lead at this moment.")
-        if leader.member.id != member_id:
-            return CheckResult(False, f"{leader.member.label} leads now, not {name}: plan it again.")
-        return CheckResult(True, f"{name} leads.")
-
-    return check
+    leader = judge(world.view()).leader
+    if leader is None:
+        return CheckResult(False, "No member is known to lead at this moment.")
+    if leader.member.id != member_id:
+        return CheckResult(False, f"{leader.member.label} leads now, not {name}: plan it again.")
+    return CheckResult(True, f"{name} leads.")
 
 
-def another_leads(member_id: int, name: str) -> Check:
+@deferred
+def another_leads(world: StepContext, member_id: int, name: str) -> CheckResult:
     """Another member leads, so that this one can stop."""
-
-    def check(world: StepContext) -> CheckResult:
-        leader = judge(world.view()).leader
-        if leader is None:
-            return CheckResult(False, "No member is known to lead at this moment.")
-        if leader.member.id == member_id:
-            return CheckResult(False, f"{name} still leads.")
-        return CheckResult(True, f"{leader.member.label} leads now, not {name}.")
-
-    return check
+    leader = judge(world.view()).leader
+    if leader is None:
+        return CheckResult(False, "No member is known to lead at this moment.")
+    if leader.member.id == member_id:
+        return CheckResult(False, f"{name} still leads.")
+    return CheckResult(True, f"{leader.member.label} leads now, not {name}.")
 
 
-def leads(moved: Move) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        leader = judge(world.view()).leader
-        if leader is None:
-            return CheckResult(False, "No member is known to lead at this moment.")
-        if leader.member.id != moved.to:
-            return CheckResult(False, f"{leader.member.label} leads, not {moved.name}.")
-        return CheckResult(True, f"{moved.name} leads now.")
-
-    return check
+@deferred
+def leads(world: StepContext, moved: Move) -> CheckResult:
+    leader = judge(world.view()).leader
+    if leader is None:
+        return CheckResult(False, "No member is known to lead at this moment.")
+    if leader.member.id != moved.to:
+        return CheckResult(False, f"{leader.member.label} leads, not {moved.name}.")
+    return CheckResult(True, f"{moved.name} leads now.")
 
 
 def explain(moved: Move) -> Callable[[int, str], str]:

@@ -18,11 +18,14 @@ from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.cluster.health import MemberHealth, judge
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
+from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
-    Check,
     Gate,
+    Goal,
+    HostCommand,
     Labelled,
     ManualCommand,
+    ManualTask,
     Procedure,
     Step,
     StepContext,
@@ -30,7 +33,7 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.member import leadership
 from etcdtui.procedures.member.leadership import Etcdctl, Move
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.text import age
 
 KIND = "maintenance"
@@ -177,23 +180,19 @@ def _procedure(
             key="down",
             title=f"Reboot {name}",
             why="etcdtui reboots nothing itself: run the commands, and it watches.",
-            by_hand=_down(decided),
-            action=Action.HUMAN,
+            action=ManualTask(_down(decided)),
             host=decided.host,
             prechecks=(watch.may_still_go,),
             already_done=watch.already_gone,
-            verify=watch.gone,
-            verify_timeout=REMIND,
+            verify=Goal(watch.gone, REMIND),
         ),
         Step(
             key="back",
             title=f"Bring {name} back",
             why="Its etcd, pod and node must be ready. Leave every other member alone until then.",
-            by_hand=_up(decided),
-            action=Action.HUMAN,
+            action=ManualTask(_up(decided)),
             host=decided.host,
-            verify=watch.returned,
-            verify_timeout=REMIND,
+            verify=Goal(watch.returned, REMIND),
             cancel=f"{name} may still be down: take no other member down before it is back.",
         ),
         Step(
@@ -231,9 +230,8 @@ def _move_step(decided: MaintenanceDecision, move: Move) -> Step:
         key="move",
         title=f"Move leadership to {move.name}",
         why=f"If {decided.name} goes down as leader, writes wait for an election.",
-        action=Action.COMMAND,
+        action=HostCommand(move.argv, explain=leadership.explain(move)),
         host=move.host,
-        argv=move.argv,
         gate=Gate(
             GateKind.CONFIRM,
             prompt=f"Move leadership to {move.name} first? Else writes wait for an election.",
@@ -243,8 +241,7 @@ def _move_step(decided: MaintenanceDecision, move: Move) -> Step:
         ),
         prechecks=(_may_go(decided), leadership.fit_to_lead(move)),
         already_done=leadership.another_leads(decided.member, decided.name),
-        verify=leadership.another_leads(decided.member, decided.name),
-        explain=leadership.explain(move),
+        verify=Goal(leadership.another_leads(decided.member, decided.name)),
         changes=(leadership.led_by(move, decided.name),),
     )
 
@@ -252,14 +249,12 @@ def _move_step(decided: MaintenanceDecision, move: Move) -> Step:
 # -- checks
 
 
-def _may_go(decided: MaintenanceDecision) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        moves = decided.move is not None
-        answer = may_take_down(world.look_at_places(PLACES), decided.member, leadership_moves=moves)
-        told = _reasons(answer) if answer.allowed else (answer.sentence, *_further(answer))
-        return CheckResult(answer.allowed, " ".join(told))
-
-    return check
+@deferred
+def _may_go(world: StepContext, decided: MaintenanceDecision) -> CheckResult:
+    moves = decided.move is not None
+    answer = may_take_down(world.look_at_places(PLACES), decided.member, leadership_moves=moves)
+    told = _reasons(answer) if answer.allowed else (answer.sentence, *_further(answer))
+    return CheckResult(answer.allowed, " ".join(told))
 
 
 @dataclass(slots=True)

@@ -23,11 +23,12 @@ from etcdtui.procedures.engine.procedure import (
     Check,
     Gate,
     KubernetesApi,
+    LocalWork,
     Reporter,
     Step,
     StepContext,
 )
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.text import age, clean, counted, listed
 
 ROUND = 3  # requests shown at a time, so that each can be read completely
@@ -106,16 +107,17 @@ class Approving:
             key=key,
             title=title,
             why=why,
-            action=Action.WORK,
-            argv=("oc", "adm", "certificate", "approve", "…"),
+            action=LocalWork(
+                partial(self._work, asked, until),
+                argv=("oc", "adm", "certificate", "approve", "…"),
+                repeat_if=lambda world: CheckResult(
+                    asked.more, "More requests wait." if asked.more else "No more requests wait."
+                ),
+            ),
             gate=Gate(GateKind.CONFIRM, prompt="Each request is shown before it is approved."),
             ask=partial(self._ask, asked),
             already_done=partial(self._nothing, until),
-            work=partial(self._work, asked, until),
             changes=(Change("the certificate requests that you approve let nodes into the cluster"),),
-            repeat_if=lambda world: CheckResult(
-                asked.more, "More requests wait." if asked.more else "No more requests wait."
-            ),
         )
 
     def _nothing(self, until: Until | None, world: StepContext) -> CheckResult:

@@ -10,7 +10,8 @@ from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift import csrs
 from etcdtui.openshift.api_objects import NODES, parse_nodes
-from etcdtui.procedures.engine.procedure import Check, ClusterAccess, KubernetesApi, Procedure, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import ClusterAccess, KubernetesApi, Procedure, StepContext
 from etcdtui.procedures.node_csrs.approve import Approving, Until
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.text import clean
@@ -76,13 +77,11 @@ def _procedure(procedure_id: str, cluster: str, reasons: tuple[str, ...], node: 
     )
 
 
-def _ready(node: str) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        nodes = parse_nodes(world.objects().get_list(NODES))
-        ready = any(one.name == node and one.ready for one in nodes)
-        return CheckResult(ready, f"{node} is {'Ready' if ready else 'not Ready yet'}.")
-
-    return check
+@deferred
+def _ready(world: StepContext, node: str) -> CheckResult:
+    nodes = parse_nodes(world.objects().get_list(NODES))
+    ready = any(one.name == node and one.ready for one in nodes)
+    return CheckResult(ready, f"{node} is {'Ready' if ready else 'not Ready yet'}.")
 
 
 def approving() -> Approving:

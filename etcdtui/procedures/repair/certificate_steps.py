@@ -16,7 +16,8 @@ from etcdtui.openshift import operators, quorum_guard
 from etcdtui.openshift.api_objects import ETCD, NAMESPACE, VERSION, parse_version
 from etcdtui.openshift.releases import recognise
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Gate, Step, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Gate, Goal, LocalWork, Step, StepContext
 from etcdtui.procedures.repair import member_checks as checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.replace.operator_steps import (
@@ -27,7 +28,7 @@ from etcdtui.procedures.replace.operator_steps import (
     secrets_left,
     uid_of,
 )
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.text import counted, listed
 
 ROLLOUT = 3600.0  # seconds; every member is restarted, one after another
@@ -104,8 +105,7 @@ def _delete(decided: RepairDecision, secrets: Mapping[str, str]) -> Step:
         key="secrets",
         title=f"Delete {counted(len(secrets), 'secret')} of {decided.name}",
         why="The etcd operator makes a new certificate wherever the secret of one is missing.",
-        action=Action.WORK,
-        argv=("oc", "delete", "secret", "-n", NAMESPACE, *secrets),
+        action=LocalWork(delete_secrets(secrets), argv=("oc", "delete", "secret", "-n", NAMESPACE, *secrets)),
         gate=Gate(
             GateKind.CONFIRM,
             prompt=f"Delete {listed(list(secrets))}? Every member is restarted, one after another.",
@@ -114,23 +114,19 @@ def _delete(decided: RepairDecision, secrets: Mapping[str, str]) -> Step:
         needs_screen=True,
         prechecks=tuple(_unless_begun(secrets, check) for check in _before(decided)),
         already_done=secrets_gone(secrets),
-        work=delete_secrets(secrets),
         cancel="Stops. The operator makes new ones for those that are deleted.",
         changes=(Change(f"secrets of {decided.name} were deleted; the etcd operator makes new ones"),),
         skippable=False,
     )
 
 
-def _unless_begun(secrets: Mapping[str, str], before: Check) -> Check:
+@deferred
+def _unless_begun(world: StepContext, secrets: Mapping[str, str], before: Check) -> CheckResult:
     """Skip a check once a secret is deleted: the rollout has begun, and may have ended the cause."""
-
-    def check(world: StepContext) -> CheckResult:
-        gone = len(secrets) - len(secrets_left(world, secrets))
-        if gone:
-            return CheckResult(True, f"{counted(gone, 'old secret')} of {len(secrets)} gone already.")
-        return before(world)
-
-    return check
+    gone = len(secrets) - len(secrets_left(world, secrets))
+    if gone:
+        return CheckResult(True, f"{counted(gone, 'old secret')} of {len(secrets)} gone already.")
+    return before(world)
 
 
 def _watch(decided: RepairDecision, before: int) -> Step:
@@ -146,12 +142,13 @@ def _watch(decided: RepairDecision, before: int) -> Step:
         title="Watch the rollout on every node",
         why="The operator puts the new certificates into a new revision, and restarts etcd with it on one "
         "node after another.",
-        action=Action.CHECK,
-        verify=rolled_out,
-        verify_timeout=ROLLOUT,
-        usual_seconds=USUAL,
+        verify=Goal(
+            rolled_out,
+            ROLLOUT,
+            usual_seconds=USUAL,
+            alternatives="If it stands still, read the operator's log: oc logs -n openshift-etcd-operator "
+            "deploy/etcd-operator",
+        ),
         estimate=USUAL,
-        alternatives="If it stands still, read the operator's log: oc logs -n openshift-etcd-operator "
-        "deploy/etcd-operator",
         skippable=False,
     )

@@ -11,10 +11,18 @@ from etcdtui.model.diagnosis.probe import Probe
 from etcdtui.model.diagnosis.report import clock_trouble
 from etcdtui.openshift.host import chrony
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Gate, Step, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import (
+    ClusterAccess,
+    Gate,
+    Goal,
+    HostCommand,
+    Step,
+    StepContext,
+)
 from etcdtui.procedures.repair import member_checks as checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.text import clean
 
 RIGHT = 60.0  # seconds until the clock must be correct
@@ -59,9 +67,8 @@ def steps(decided: RepairDecision) -> tuple[Step, ...]:
             key="clock",
             title=title,
             why=why,
-            action=Action.COMMAND,
+            action=HostCommand(decided.argv),
             host=host,
-            argv=decided.argv,
             gate=Gate(
                 GateKind.CONFIRM,
                 prompt=prompt,
@@ -71,8 +78,7 @@ def steps(decided: RepairDecision) -> tuple[Step, ...]:
             needs_screen=True,
             prechecks=(checks.undisturbed(decided), checks.still(decided)),
             already_done=_right(decided),
-            verify=_right(decided),
-            verify_timeout=RIGHT,
+            verify=Goal(_right(decided), RIGHT),
             cancel="Stops. The clock is as it was.",
             changes=(Change("its clock was set", host=host),),
             skippable=False,
@@ -80,16 +86,13 @@ def steps(decided: RepairDecision) -> tuple[Step, ...]:
     )
 
 
-def _right(decided: RepairDecision) -> Check:
+@deferred
+def _right(world: StepContext, decided: RepairDecision) -> CheckResult:
     """The clock agrees with those of the other hosts."""
-
-    def check(world: StepContext) -> CheckResult:
-        probe = world.examine(decided.member, lambda seen: None)
-        if probe.own is None or probe.own.clock_offset is None:
-            return CheckResult(False, f"The clock of {decided.host} could not be read.")
-        trouble = clock_trouble(world.view(), decided.member, probe)
-        if trouble:
-            return CheckResult(False, f"{trouble}.")
-        return CheckResult(True, f"The clock of {decided.host} is right.")
-
-    return check
+    probe = world.examine(decided.member, lambda seen: None)
+    if probe.own is None or probe.own.clock_offset is None:
+        return CheckResult(False, f"The clock of {decided.host} could not be read.")
+    trouble = clock_trouble(world.view(), decided.member, probe)
+    if trouble:
+        return CheckResult(False, f"{trouble}.")
+    return CheckResult(True, f"The clock of {decided.host} is right.")

@@ -16,11 +16,19 @@ from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.etcd_pod import is_exec
 from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.history import RunHistory
-from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Step, StepContext
+from etcdtui.procedures.engine.procedure import (
+    ClusterAccess,
+    Goal,
+    HostCommand,
+    HostJob,
+    Step,
+    StepContext,
+)
 from etcdtui.procedures.member import leadership
 from etcdtui.procedures.member.leadership import Move
-from etcdtui.procedures.states import Action, StepState
+from etcdtui.procedures.states import StepState
 from etcdtui.text import clean, listed, size
 
 LONGEST = 1800  # seconds of etcdctl's time limit; the member itself continues
@@ -118,10 +126,10 @@ def adapt_to_pod(job: Step) -> Step:
 
     etcd finishes a compaction or defragmentation without its client, and a second one does no harm.
     """
-    if not is_exec(job.argv):
+    if not isinstance(job.action, HostJob) or not is_exec(job.argv):
         return job
-    cancel = "Stops when etcdctl has ended."
-    return replace(job, action=Action.COMMAND, timeout=LONGEST + job.timeout, repeatable=True, cancel=cancel)
+    command = HostCommand(job.argv, LONGEST + 30.0, repeatable=True, explain=job.action.explain)
+    return replace(job, action=command, cancel="Stops when etcdctl has ended.")
 
 
 def tell_progress(turns: Sequence[Turn], history: RunHistory) -> str:
@@ -138,13 +146,11 @@ def _lead(turn: Turn, move: Move, out_of_space: bool) -> Step:
         title=f"Let {move.name} lead{'' if turn.led else ' if needed'}",
         why=f"Only if {turn.name} leads then: every write would wait while a leader is defragmented. Handed "
         "over, the leadership moves within milliseconds.",
-        action=Action.COMMAND,
+        action=HostCommand(move.argv, explain=leadership.explain(move)),
         host=move.host,
-        argv=move.argv,
         prechecks=(may_begin((turn.member,), out_of_space=out_of_space, leads=True),),
         already_done=leadership.another_leads(turn.member, turn.name),
-        verify=leadership.another_leads(turn.member, turn.name),
-        explain=leadership.explain(move),
+        verify=Goal(leadership.another_leads(turn.member, turn.name)),
         cancel=f"Stops. Until its command has run {turn.name} leads.",
         skippable=False,
         phase=f"Defragment {turn.name}",
@@ -158,18 +164,14 @@ def _defragment(turn: Turn, out_of_space: bool) -> Step:
         title=f"Defragment {turn.name}",
         why=f"{turn.name} rewrites its database without the free pages ({turn.database.sentence}) and "
         "does not respond meanwhile: seconds for each gigabyte. The others serve the cluster.",
-        action=Action.JOB,
+        action=HostJob(turn.argv, directory=turn.directory, explain=_explain(turn)),
         host=turn.host,
-        argv=turn.argv,
         prechecks=(may_begin((turn.member,), out_of_space=out_of_space),),
         # Pages freed by a compaction are reported late, so the database size does
         # not prove that nothing is left to do.
         already_done=None if out_of_space else _defragmented(turn, out_of_space),
-        verify=_defragmented(turn, out_of_space),
-        verify_timeout=RETURN,
-        explain=_explain(turn),
+        verify=Goal(_defragmented(turn, out_of_space), RETURN),
         cancel=f"etcdctl is ended; {turn.name} finishes its defragmentation all the same.",
-        directory=turn.directory,
         skippable=False,  # the member may still be at it, and a second one would cost the quorum
         phase=f"Defragment {turn.name}",
         estimate=10.0 + 10.0 * turn.used / (1 << 30),
@@ -177,39 +179,35 @@ def _defragment(turn: Turn, out_of_space: bool) -> Step:
     )
 
 
-def may_begin(members: Sequence[int], *, out_of_space: bool, leads: bool = False) -> Check:
+@deferred
+def may_begin(
+    world: StepContext, members: Sequence[int], *, out_of_space: bool, leads: bool = False
+) -> CheckResult:
     """Every other member can do without these, one at a time. ``leads``: the member may lead,
     because leadership is transferred next."""
-
-    def check(world: StepContext) -> CheckResult:
-        view = world.view()
-        if view.read_only:
-            return CheckResult(False, f"{view.name} is opened read-only: nothing is defragmented.")
-        verdict = CheckResult(True, "")
-        for member in members:
-            verdict = may_defragment(view, member, out_of_space=out_of_space, leads=leads)
-            if not verdict.allowed:
-                return verdict
-        return verdict
-
-    return check
+    view = world.view()
+    if view.read_only:
+        return CheckResult(False, f"{view.name} is opened read-only: nothing is defragmented.")
+    verdict = CheckResult(True, "")
+    for member in members:
+        verdict = may_defragment(view, member, out_of_space=out_of_space, leads=leads)
+        if not verdict.allowed:
+            return verdict
+    return verdict
 
 
-def _defragmented(turn: Turn, out_of_space: bool) -> Check:
+@deferred
+def _defragmented(world: StepContext, turn: Turn, out_of_space: bool) -> CheckResult:
     """The database has few free pages, and the member votes and follows the leader."""
-
-    def check(world: StepContext) -> CheckResult:
-        row = judge(world.view()).member(turn.member)
-        database = database_of(row) if row is not None else None
-        if row is None or database is None:
-            return CheckResult(False, f"{turn.name} does not tell the size of its database.")
-        if not follows(row, out_of_space=out_of_space):
-            return CheckResult(False, f"{turn.name} {in_words(row.state)}; it has yet to follow the leader.")
-        if database.worthwhile:
-            return CheckResult(False, f"The database of {turn.name} has {database.sentence}.")
-        return CheckResult(True, f"{turn.name} has {size(database.file)}, and follows the leader.")
-
-    return check
+    row = judge(world.view()).member(turn.member)
+    database = database_of(row) if row is not None else None
+    if row is None or database is None:
+        return CheckResult(False, f"{turn.name} does not tell the size of its database.")
+    if not follows(row, out_of_space=out_of_space):
+        return CheckResult(False, f"{turn.name} {in_words(row.state)}; it has yet to follow the leader.")
+    if database.worthwhile:
+        return CheckResult(False, f"The database of {turn.name} has {database.sentence}.")
+    return CheckResult(True, f"{turn.name} has {size(database.file)}, and follows the leader.")
 
 
 def follows(row: MemberHealth, *, out_of_space: bool) -> bool:
@@ -254,6 +252,5 @@ def summary_step(turns: Sequence[Turn]) -> Step:
         key="votes",
         title="Check that all members vote",
         why="A defragmentation is over when every member votes and is close behind the leader.",
-        verify=all_vote,
-        verify_timeout=RETURN,
+        verify=Goal(all_vote, RETURN),
     )

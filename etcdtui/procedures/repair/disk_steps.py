@@ -15,11 +15,21 @@ from etcdtui.model.diagnosis.probe import Probe
 from etcdtui.model.diagnosis.report import examine
 from etcdtui.openshift.host.disk_usage import DiskUsage, Usage, parse_usage, remove, usage_script
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Gate, Labelled, Step, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import (
+    ClusterAccess,
+    Gate,
+    Goal,
+    HostCommand,
+    Labelled,
+    ManualTask,
+    Step,
+    StepContext,
+)
 from etcdtui.procedures.host_query import look
 from etcdtui.procedures.repair import member_checks as checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.text import clean, counted, size
 
 ASK = 40.0  # seconds for measuring disk usage
@@ -75,9 +85,8 @@ def _remove(decided: RepairDecision, ours: Sequence[Usage]) -> Step:
         title=f"Delete {total} of superseded data",
         why="Data of members that were replaced since, and backups with a verified copy off the cluster. "
         "This cannot be undone.",
-        action=Action.COMMAND,
+        action=HostCommand(decided.argv),
         host=decided.host,
-        argv=decided.argv,
         gate=Gate(
             GateKind.CONFIRM,
             prompt=f"Delete {total} on {decided.host}?",
@@ -93,21 +102,16 @@ def _remove(decided: RepairDecision, ours: Sequence[Usage]) -> Step:
     )
 
 
-def _still_superseded(decided: RepairDecision, ours: Sequence[Usage]) -> Check:
+@deferred
+def _still_superseded(world: StepContext, decided: RepairDecision, ours: Sequence[Usage]) -> CheckResult:
     """Every copy off the cluster still exists."""
-
-    def check(world: StepContext) -> CheckResult:
-        replaced = f"{decided.layout.at(decided.layout.data)}-replaced-"
-        old = [one for one in ours if one.path.startswith(replaced)]
-        allowed = {one.path for one in superseded(world.look_at_places(ASK), decided.host, old)}
-        lost = [one.path for one in ours if one.path not in allowed]
-        if lost:
-            return CheckResult(
-                False, f"{clean(lost[0])} is needed by now: its copy off the cluster is not seen."
-            )
-        return CheckResult(True, "All of it is superseded.")
-
-    return check
+    replaced = f"{decided.layout.at(decided.layout.data)}-replaced-"
+    old = [one for one in ours if one.path.startswith(replaced)]
+    allowed = {one.path for one in superseded(world.look_at_places(ASK), decided.host, old)}
+    lost = [one.path for one in ours if one.path not in allowed]
+    if lost:
+        return CheckResult(False, f"{clean(lost[0])} is needed by now: its copy off the cluster is not seen.")
+    return CheckResult(True, "All of it is superseded.")
 
 
 def _room(decided: RepairDecision, largest: Sequence[Usage]) -> Step:
@@ -117,30 +121,25 @@ def _room(decided: RepairDecision, largest: Sequence[Usage]) -> Step:
         title=f"Free space on {decided.host}",
         why=f"Largest folders: {named}. Delete what belongs to you; leave {decided.layout.data}/member "
         "alone. The run continues as soon as there is room.",
-        action=Action.HUMAN,
+        action=ManualTask(),
         host=decided.host,
         already_done=_has_room(decided),
-        verify=_has_room(decided),
-        verify_timeout=REMIND,
+        verify=Goal(_has_room(decided), REMIND),
         cancel="Stops watching. The disk is as it is.",
     )
 
 
-def _has_room(decided: RepairDecision) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        probe = world.examine(decided.member, lambda seen: None)
-        disk = probe.own.disk if probe.own else None
-        if disk is None:
-            return CheckResult(False, f"The disk of {decided.host} could not be read.")
-        view = world.view()
-        row = judge(view).member(decided.member)
-        room = room_of(view, row.host, disk) if row is not None and row.host is not None else None
-        # etcd's log may tell of a full disk before df does, as with a quota of the filesystem.
-        full = disk.full or examine(view, decided.member, probe).cause is Cause.DISK_FULL
-        if full or (decided.cause is Cause.DISK_FILLS and room is not None and room.short):
-            return CheckResult(
-                False, f"{size(disk.free)} of {size(disk.total)} are free on {clean(disk.path)}."
-            )
-        return CheckResult(True, f"{size(disk.free)} are free on {decided.host}.")
-
-    return check
+@deferred
+def _has_room(world: StepContext, decided: RepairDecision) -> CheckResult:
+    probe = world.examine(decided.member, lambda seen: None)
+    disk = probe.own.disk if probe.own else None
+    if disk is None:
+        return CheckResult(False, f"The disk of {decided.host} could not be read.")
+    view = world.view()
+    row = judge(view).member(decided.member)
+    room = room_of(view, row.host, disk) if row is not None and row.host is not None else None
+    # etcd's log may tell of a full disk before df does, as with a quota of the filesystem.
+    full = disk.full or examine(view, decided.member, probe).cause is Cause.DISK_FULL
+    if full or (decided.cause is Cause.DISK_FILLS and room is not None and room.short):
+        return CheckResult(False, f"{size(disk.free)} of {size(disk.total)} are free on {clean(disk.path)}.")
+    return CheckResult(True, f"{size(disk.free)} are free on {decided.host}.")

@@ -12,7 +12,8 @@ from etcdtui.model.cluster.view import FRESH_API, FRESH_ETCDCTL, ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.diagnosis.report import examine
 from etcdtui.openshift.host.repair_scripts import HostState, parse_state, state_script
-from etcdtui.procedures.engine.procedure import Check, ClusterAccess, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import ClusterAccess, StepContext
 from etcdtui.procedures.host_query import look, unknown
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.text import listed
@@ -20,46 +21,40 @@ from etcdtui.text import listed
 ASK = 20.0  # seconds for one request to a host
 
 
-def still(decided: RepairDecision) -> Check:
+@deferred
+def still(world: StepContext, decided: RepairDecision) -> CheckResult:
     """A new probe still finds the planned cause."""
-
-    def check(world: StepContext) -> CheckResult:
-        probe = world.examine(decided.member, lambda seen: None)
-        found = examine(world.view(), decided.member, probe)
-        if decided.argv and (probe.own is None or not probe.own.whole):
-            why = probe.own_problem or "Only etcd's pod was read."
-            return CheckResult(False, f"The cause is not confirmed on {decided.host}. {why} Try again.")
-        # Only the host tells these two apart, and their repair is the same.
-        if found.cause is decided.cause or (decided.cause, found.cause) == (Cause.HUNG, Cause.FROZEN):
-            return CheckResult(True, f"{found.trouble}.")
-        if found.cause is Cause.NOTHING:
-            return CheckResult(False, f"{decided.name} is healthy: no repair is needed.")
-        if (decided.cause, found.cause) == (Cause.MANIFEST_AWAY, Cause.PROCESS_ENDED):
-            return CheckResult(
-                False,
-                f"The manifest is on {decided.host}, but its kubelet runs no etcd. Read why there: "
-                "sudo journalctl -u kubelet",
-            )
-        return CheckResult(False, f"The cause is another one by now: {found.sentence}")
-
-    return check
+    probe = world.examine(decided.member, lambda seen: None)
+    found = examine(world.view(), decided.member, probe)
+    if decided.argv and (probe.own is None or not probe.own.whole):
+        why = probe.own_problem or "Only etcd's pod was read."
+        return CheckResult(False, f"The cause is not confirmed on {decided.host}. {why} Try again.")
+    # Only the host tells these two apart, and their repair is the same.
+    if found.cause is decided.cause or (decided.cause, found.cause) == (Cause.HUNG, Cause.FROZEN):
+        return CheckResult(True, f"{found.trouble}.")
+    if found.cause is Cause.NOTHING:
+        return CheckResult(False, f"{decided.name} is healthy: no repair is needed.")
+    if (decided.cause, found.cause) == (Cause.MANIFEST_AWAY, Cause.PROCESS_ENDED):
+        return CheckResult(
+            False,
+            f"The manifest is on {decided.host}, but its kubelet runs no etcd. Read why there: "
+            "sudo journalctl -u kubelet",
+        )
+    return CheckResult(False, f"The cause is another one by now: {found.sentence}")
 
 
-def undisturbed(decided: RepairDecision) -> Check:
+@deferred
+def undisturbed(world: StepContext, decided: RepairDecision) -> CheckResult:
     """The node is not being updated or deleted, during which etcd must not be started."""
-
-    def check(world: StepContext) -> CheckResult:
-        view = world.view()
-        if view.read_only:
-            return CheckResult(False, f"{view.name} is opened read-only: nothing is repaired.")
-        facts = view.api.current(view.now, FRESH_API)
-        node = facts.node(decided.name) if facts else None
-        if node is not None and (node.update or node.deleting):
-            how = "deleted" if node.deleting else "updated"
-            return CheckResult(False, f"The node {decided.name} is being {how}: wait until that has ended.")
-        return CheckResult(True, "Nobody works on its node.")
-
-    return check
+    view = world.view()
+    if view.read_only:
+        return CheckResult(False, f"{view.name} is opened read-only: nothing is repaired.")
+    facts = view.api.current(view.now, FRESH_API)
+    node = facts.node(decided.name) if facts else None
+    if node is not None and (node.update or node.deleting):
+        how = "deleted" if node.deleting else "updated"
+        return CheckResult(False, f"The node {decided.name} is being {how}: wait until that has ended.")
+    return CheckResult(True, "Nobody works on its node.")
 
 
 def in_member_list(decided: RepairDecision) -> Callable[[ClusterAccess], CheckResult]:
@@ -78,13 +73,10 @@ def in_member_list(decided: RepairDecision) -> Callable[[ClusterAccess], CheckRe
     return check
 
 
-def quorum_without(decided: RepairDecision) -> Check:
+@deferred
+def quorum_without(world: StepContext, decided: RepairDecision) -> CheckResult:
     """The quorum does not need the member, or it does not vote anyway."""
-
-    def check(world: StepContext) -> CheckResult:
-        return spared(world.view(), decided.member, decided.cause)
-
-    return check
+    return spared(world.view(), decided.member, decided.cause)
 
 
 def spared(view: ClusterView, member: int, cause: Cause) -> CheckResult:
@@ -111,13 +103,10 @@ def refuse_elsewhere(view: ClusterView, decided: RepairDecision) -> None:
         raise NotAllowed(verdict.reason, "Repair that first.")
 
 
-def others_healthy(decided: RepairDecision) -> Check:
+@deferred
+def others_healthy(world: StepContext, decided: RepairDecision) -> CheckResult:
     """All other members are healthy, as required before every member is restarted."""
-
-    def check(world: StepContext) -> CheckResult:
-        return _others(world.view(), decided)
-
-    return check
+    return _others(world.view(), decided)
 
 
 def _others(view: ClusterView, decided: RepairDecision) -> CheckResult:
@@ -134,28 +123,22 @@ def host_state(world: ClusterAccess, decided: RepairDecision) -> HostState | Non
     return None if lines is None else parse_state(lines)
 
 
-def container_runs(decided: RepairDecision) -> Check:
+@deferred
+def container_runs(world: StepContext, decided: RepairDecision) -> CheckResult:
     """A container of etcd runs that is not the one to be ended."""
-
-    def check(world: StepContext) -> CheckResult:
-        state = host_state(world, decided)
-        if state is None:
-            return CheckResult(False, unknown(decided.host))
-        if not state.manifest:
-            return CheckResult(False, f"The kubelet of {decided.host} has no static pod manifest of etcd.")
-        if state.kubelet and state.kubelet != "active":
-            return CheckResult(False, f"The kubelet of {decided.host} is {state.kubelet}.")
-        if not state.container or state.container == decided.container:
-            return CheckResult(False, f"The kubelet of {decided.host} has yet to start etcd's container.")
-        return CheckResult(True, f"etcd's container runs on {decided.host}.")
-
-    return check
+    state = host_state(world, decided)
+    if state is None:
+        return CheckResult(False, unknown(decided.host))
+    if not state.manifest:
+        return CheckResult(False, f"The kubelet of {decided.host} has no static pod manifest of etcd.")
+    if state.kubelet and state.kubelet != "active":
+        return CheckResult(False, f"The kubelet of {decided.host} is {state.kubelet}.")
+    if not state.container or state.container == decided.container:
+        return CheckResult(False, f"The kubelet of {decided.host} has yet to start etcd's container.")
+    return CheckResult(True, f"etcd's container runs on {decided.host}.")
 
 
-def follows(decided: RepairDecision) -> Check:
+@deferred
+def follows(world: StepContext, decided: RepairDecision) -> CheckResult:
     """The member votes, is close behind the leader, and its pod is ready."""
-
-    def check(world: StepContext) -> CheckResult:
-        return back(world.view(), decided.member)
-
-    return check
+    return back(world.view(), decided.member)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.diagnosis.probe import Probe
-from etcdtui.procedures.engine.procedure import ClusterAccess, Step
+from etcdtui.procedures.engine.procedure import ClusterAccess, Goal, Step
 from etcdtui.procedures.repair import certificate_steps as certificates
 from etcdtui.procedures.repair import clock_steps as clock
 from etcdtui.procedures.repair import disk_steps as disk
@@ -62,9 +62,11 @@ def _follow(decided: RepairDecision) -> Step:
         title=f"Check that {decided.name} follows",
         why="The repair is over when the member votes, is close behind the leader, and its pod is ready.",
         host=decided.host,
-        verify=checks.follows(decided),
-        verify_timeout=FOLLOWS,
-        usual_seconds=90.0,
+        verify=Goal(
+            checks.follows(decided),
+            FOLLOWS,
+            usual_seconds=90.0,
+            alternatives=f"If it does not come back, look at its cause again (enter on {decided.name}).",
+        ),
         estimate=60.0,
-        alternatives=f"If it does not come back, look at its cause again (enter on {decided.name}).",
     )

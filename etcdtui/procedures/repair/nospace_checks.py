@@ -9,7 +9,8 @@ from etcdtui.etcd import stderr_causes as causes
 from etcdtui.model.advice.defragmentation import NOSPACE, database_of
 from etcdtui.model.cluster.health import MemberHealth, judge
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.procedures.engine.procedure import Check, Reporter, StepContext, Work
+from etcdtui.procedures.engine.deferred import deferred, deferred_work
+from etcdtui.procedures.engine.procedure import Reporter, StepContext
 from etcdtui.text import clean, grouped, listed, size
 
 ASK = 15.0  # seconds for one command
@@ -64,16 +65,13 @@ def _quota(row: MemberHealth) -> int | None:
     return (row.status.quota if row.status else None) or (metrics.quota if metrics else None)
 
 
-def compacted(host: str, argv: tuple[str, ...], revision: int) -> Check:
+@deferred
+def compacted(world: StepContext, host: str, argv: tuple[str, ...], revision: int) -> CheckResult:
     """Earlier revisions can no longer be read."""
-
-    def check(world: StepContext) -> CheckResult:
-        done = world.runner(host).run(argv, timeout=ASK)
-        if "has been compacted" in done.err() + done.out():
-            return CheckResult(True, f"Compacted to revision {grouped(revision)}.")
-        return CheckResult(False, f"Revisions below {grouped(revision)} are still there.")
-
-    return check
+    done = world.runner(host).run(argv, timeout=ASK)
+    if "has been compacted" in done.err() + done.out():
+        return CheckResult(True, f"Compacted to revision {grouped(revision)}.")
+    return CheckResult(False, f"Revisions below {grouped(revision)} are still there.")
 
 
 @dataclass(slots=True)
@@ -95,16 +93,16 @@ class Settled:
         return CheckResult(True, f"Compacted to revision {grouped(self.revision)}.")
 
 
-def write_and_delete(host: str, put: tuple[str, ...], delete: tuple[str, ...]) -> Work:
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        for argv in (put, delete):
-            done = world.runner(host).run(argv, timeout=ASK)
-            if not done.ok:
-                said = clean(causes.last_words(done.err()), 200)
-                return CheckResult(False, f"etcd refuses the test write: {said or 'it gave no reason'}.")
-        return CheckResult(True, "The cluster takes writes.")
-
-    return work
+@deferred_work
+def write_and_delete(
+    world: StepContext, report: Reporter, host: str, put: tuple[str, ...], delete: tuple[str, ...]
+) -> CheckResult:
+    for argv in (put, delete):
+        done = world.runner(host).run(argv, timeout=ASK)
+        if not done.ok:
+            said = clean(causes.last_words(done.err()), 200)
+            return CheckResult(False, f"etcd refuses the test write: {said or 'it gave no reason'}.")
+    return CheckResult(True, "The cluster takes writes.")
 
 
 def explain(host: str, what: str) -> Callable[[int, str], str]:

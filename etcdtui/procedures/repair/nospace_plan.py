@@ -23,13 +23,23 @@ from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.procedures.backup import plan as backup
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.debug_pods import reached
-from etcdtui.procedures.engine.procedure import ClusterAccess, Gate, Labelled, Procedure, Step
+from etcdtui.procedures.engine.procedure import (
+    ClusterAccess,
+    Gate,
+    Goal,
+    HostCommand,
+    HostJob,
+    Labelled,
+    LocalWork,
+    Procedure,
+    Step,
+)
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.repair import defragment_steps as defragment
 from etcdtui.procedures.repair import nospace_checks as checks
 from etcdtui.procedures.repair.backup_first import backup_first
 from etcdtui.procedures.repair.refusals import refuse_everywhere
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.text import age, grouped, listed, size
 
 KIND = "nospace"
@@ -216,9 +226,12 @@ def _compact(
         title="Compact old revisions",
         why="Kubernetes compacts every five minutes, by a write that the alarm refuses. This is the newest "
         "revision that every member has: watches that are up to date notice nothing.",
-        action=Action.JOB,
+        action=HostJob(
+            decided.compact,
+            directory=decided.directory,
+            explain=checks.explain(decided.host, "Whether it was compacted is not known"),
+        ),
         host=decided.host,
-        argv=decided.compact,
         gate=Gate(
             GateKind.CONFIRM,
             prompt=f"Compact to revision {revision}?",
@@ -235,11 +248,8 @@ def _compact(
             checks.only_nospace,
         ),
         already_done=checks.compacted(decided.host, decided.compacted, decided.revision),
-        verify=checks.Settled(decided.revision),
-        verify_timeout=600.0,
-        explain=checks.explain(decided.host, "Whether it was compacted is not known"),
+        verify=Goal(checks.Settled(decided.revision), 600.0),
         cancel="etcdctl is ended; etcd finishes the compaction all the same. No key is lost.",
-        directory=decided.directory,
         skippable=False,
         estimate=30.0,
         changes=(Change(f"keys keep no values of before revision {revision}"),),
@@ -250,7 +260,6 @@ def _compact(
         title="Wait until the pages are free",
         why="A defragmentation returns only the pages that are free by then.",
         verify=job.verify,
-        verify_timeout=job.verify_timeout,
         skippable=False,
         added_later=True,
     )
@@ -273,13 +282,13 @@ def _disarm(decided: SpaceDecision) -> Step:
         key="disarm",
         title=f"Disarm the alarm {NOSPACE}",
         why="Every member has room below its quota, as just read. From here on the cluster takes writes.",
-        action=Action.COMMAND,
+        action=HostCommand(
+            decided.disarm, explain=checks.explain(decided.host, "The alarm was not disarmed")
+        ),
         host=decided.host,
-        argv=decided.disarm,
         prechecks=(checks.only_nospace, checks.below_quota),
         already_done=checks.no_alarm,
-        verify=checks.no_alarm,
-        explain=checks.explain(decided.host, "The alarm was not disarmed"),
+        verify=Goal(checks.no_alarm),
         cancel="Stops. The alarm stays, and nothing can be written.",
         skippable=False,
         changes=(Change("the alarm was disarmed"),),
@@ -291,10 +300,10 @@ def _write(decided: SpaceDecision) -> Step:
         key="write",
         title="Write and delete a test key",
         why=f"Only a write proves that writes go through. The key {TEST_KEY} is none of Kubernetes'.",
-        action=Action.WORK,
+        action=LocalWork(
+            checks.write_and_delete(decided.host, decided.put, decided.delete), argv=decided.put
+        ),
         host=decided.host,
-        argv=decided.put,
-        work=checks.write_and_delete(decided.host, decided.put, decided.delete),
         cancel=f"Stops. The key {TEST_KEY} may stay; it disturbs nobody.",
         skippable=False,
         changes=(),

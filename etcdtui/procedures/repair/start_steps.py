@@ -11,10 +11,10 @@ from etcdtui.openshift.api_objects import ETCD
 from etcdtui.openshift.host import repair_scripts as scripts
 from etcdtui.openshift.operators import parse_rollout
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Gate, Step
+from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Gate, Goal, HostCommand, Step
 from etcdtui.procedures.repair import member_checks as checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 
 COMES = 120.0  # seconds for a new container: the host releases etcd's ports late
 
@@ -139,16 +139,12 @@ def _act(
         key=key,
         title=title,
         why=why,
-        action=Action.COMMAND,
+        action=HostCommand(decided.argv, timeout=60.0),
         host=decided.host,
-        argv=decided.argv,
         gate=gate,
         prechecks=(checks.undisturbed(decided), checks.still(decided), *before),
         already_done=checks.container_runs(decided),
-        verify=checks.container_runs(decided),
-        verify_timeout=COMES,
-        usual_seconds=60.0,
-        timeout=60.0,
+        verify=Goal(checks.container_runs(decided), COMES, usual_seconds=60.0),
         skippable=False,
         estimate=30.0,
         changes=(Change(change, host=decided.host),),

@@ -8,9 +8,17 @@ from dataclasses import replace
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.backup import plan as backup
-from etcdtui.procedures.engine.procedure import Check, Gate, ManualCommand, Step, StepContext
+from etcdtui.procedures.engine.procedure import (
+    Check,
+    Gate,
+    Goal,
+    ManualCommand,
+    ManualTask,
+    Step,
+    StepContext,
+)
 from etcdtui.procedures.replace.checks import fresh_backup
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 
 BACKUP = "Take a backup"
 REMIND = 300.0  # seconds between reminders of a step that waits for the user
@@ -72,10 +80,8 @@ def _proven() -> Step:
         key="backup",
         title="Take a fresh backup",
         why="The next steps cannot be undone. A verified backup of the last hour is needed.",
-        by_hand=(ManualCommand("etcdtui backup", "this machine"),),
         phase=BACKUP,
-        action=Action.HUMAN,
+        action=ManualTask((ManualCommand("etcdtui backup", "this machine"),)),
         already_done=fresh_backup,
-        verify=fresh_backup,
-        verify_timeout=REMIND,
+        verify=Goal(fresh_backup, REMIND),
     )

@@ -16,7 +16,8 @@ from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.quorum import CheckResult, quorum_of
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.members import Member
-from etcdtui.procedures.engine.procedure import Check, Gate, Reporter, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import Gate, Reporter, StepContext
 from etcdtui.procedures.replace.death_evidence import in_short, signs_of, signs_probed, weigh
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.states import GateKind
@@ -26,70 +27,55 @@ ASK = 15.0  # seconds for one request to a host
 YOUNG_BACKUP = 3600.0  # greatest age, in seconds, of a verified backup off the cluster that counts as fresh
 
 
-def may_go(decided: ReplaceDecision) -> Check:
+@deferred
+def may_go(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """Quorum arithmetic, freshness of the data and etcd's own rules, for the present view."""
-
-    def check(world: StepContext) -> CheckResult:
-        verdict = mark_verdict(world.view(), decided.target.id, decided.turn, now=world.now())
-        return CheckResult(verdict.allowed, verdict.reason)
-
-    return check
+    verdict = mark_verdict(world.view(), decided.target.id, decided.turn, now=world.now())
+    return CheckResult(verdict.allowed, verdict.reason)
 
 
-def same_member(decided: ReplaceDecision) -> Check:
+@deferred
+def same_member(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """The cluster, the member list, and the member's ID, name and URLs are as planned."""
-
-    def check(world: StepContext) -> CheckResult:
-        return identity(decided, world.view())
-
-    return check
+    return identity(decided, world.view())
 
 
-def dead(decided: ReplaceDecision) -> Check:
+@deferred
+def dead(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """Two independent sources say that the member is down, and none contradicts."""
-
-    def check(world: StepContext) -> CheckResult:
-        signs = signs_of(world.view(), decided.target)
-        if all(sign.dead for sign in signs):
-            probed = signs_probed(world.examine(decided.target.id, lambda seen: None), decided.host)
-            # The probe takes up to 25 s, in which the member may have returned.
-            signs = (*signs_of(world.view(), decided.target), *probed)
-        return weigh(decided.name, signs)
-
-    return check
+    signs = signs_of(world.view(), decided.target)
+    if all(sign.dead for sign in signs):
+        probed = signs_probed(world.examine(decided.target.id, lambda seen: None), decided.host)
+        # The probe takes up to 25 s, in which the member may have returned.
+        signs = (*signs_of(world.view(), decided.target), *probed)
+    return weigh(decided.name, signs)
 
 
-def still_unneeded(decided: ReplaceDecision) -> Check:
+@deferred
+def still_unneeded(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """Still no control plane node needs this member."""
-
-    def check(world: StepContext) -> CheckResult:
-        if surplus(world.view(), decided.target):
-            return CheckResult(True, f"No control plane node needs {decided.name}.")
-        return CheckResult(
-            False,
-            f"A control plane node may need {decided.name} now: without it, that node would have no member. "
-            "Plan again.",
-        )
-
-    return check
+    if surplus(world.view(), decided.target):
+        return CheckResult(True, f"No control plane node needs {decided.name}.")
+    return CheckResult(
+        False,
+        f"A control plane node may need {decided.name} now: without it, that node would have no member. "
+        "Plan again.",
+    )
 
 
-def others_well(decided: ReplaceDecision) -> Check:
+@deferred
+def others_well(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """No other member has failed since the plan: the next steps need all of them."""
-
-    def check(world: StepContext) -> CheckResult:
-        rows = [r for r in judge(world.view()).members if r.member.id != decided.target.id]
-        if not rows:
-            return CheckResult(False, "The other members are not known at the moment.")
-        failed = [r for r in rows if not r.member.learner and not r.votes]
-        unwell = [r.member.label for r in failed if r.member.id not in decided.ailing]
-        if unwell:
-            return CheckResult(
-                False, f"{listed(unwell)} is unhealthy too: {_first(decided)} cannot continue now."
-            )
-        return CheckResult(True, "All other members are healthy.")
-
-    return check
+    rows = [r for r in judge(world.view()).members if r.member.id != decided.target.id]
+    if not rows:
+        return CheckResult(False, "The other members are not known at the moment.")
+    failed = [r for r in rows if not r.member.learner and not r.votes]
+    unwell = [r.member.label for r in failed if r.member.id not in decided.ailing]
+    if unwell:
+        return CheckResult(
+            False, f"{listed(unwell)} is unhealthy too: {_first(decided)} cannot continue now."
+        )
+    return CheckResult(True, "All other members are healthy.")
 
 
 def _first(decided: ReplaceDecision) -> str:
@@ -165,73 +151,62 @@ def _changes(decided: ReplaceDecision, members: tuple[Member, ...]) -> str:
     return listed(said)
 
 
-def removed(decided: ReplaceDecision) -> Check:
+@deferred
+def removed(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """The member is missing from a fresh list, given by a member with a leader."""
-
-    def check(world: StepContext) -> CheckResult:
-        view = world.view()
-        member_list, old = view.members.value, view.members.age(world.now())
-        if member_list is None or old is None or old > STALE or not judge(view).quorum.present:
-            return CheckResult(False, "The member list is not known for sure now.")
-        if any(m.id == decided.target.id for m in member_list.members):
-            return CheckResult(
-                False, f"{decided.name} ({decided.target.hex_id}) is still in the member list."
-            )
-        if decided.cluster_id and member_list.cluster_id and member_list.cluster_id != decided.cluster_id:
-            return CheckResult(False, f"The list told now is of another cluster, {member_list.cluster_id:x}.")
-        return CheckResult(True, f"{decided.name} ({decided.target.hex_id}) is no longer in the member list.")
-
-    return check
+    view = world.view()
+    member_list, old = view.members.value, view.members.age(world.now())
+    if member_list is None or old is None or old > STALE or not judge(view).quorum.present:
+        return CheckResult(False, "The member list is not known for sure now.")
+    if any(m.id == decided.target.id for m in member_list.members):
+        return CheckResult(False, f"{decided.name} ({decided.target.hex_id}) is still in the member list.")
+    if decided.cluster_id and member_list.cluster_id and member_list.cluster_id != decided.cluster_id:
+        return CheckResult(False, f"The list told now is of another cluster, {member_list.cluster_id:x}.")
+    return CheckResult(True, f"{decided.name} ({decided.target.hex_id}) is no longer in the member list.")
 
 
-def removed_everywhere(decided: ReplaceDecision) -> Check:
+@deferred
+def removed_everywhere(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """The member is missing from the list of every remaining member, each queried by itself."""
-
-    def check(world: StepContext) -> CheckResult:
-        rest = [r for r in judge(world.view()).members if r.member.id != decided.target.id]
-        asked = [r for r in rest if not r.member.learner and r.member.client_urls]
-        voters = [r for r in asked if r.member.id not in decided.ailing]
-        if not voters:
-            return CheckResult(False, "The member list is not known yet.")
-        host, access = world.etcdctl(decided.host)
-        runner = world.runner(host)
-        for row in voters:
-            name = row.member.label
-            done = runner.run(member_list_json(access, [row.member.client_urls[0]]), timeout=ASK)
-            if not done.ok:
-                problem = causes.explain(done.err())
-                reason = problem.message if problem else causes.last_words(done.err())
-                return CheckResult(False, f"{name} does not tell its member list: {reason or 'no word'}.")
-            listing = answers.member_list(done.out())
-            if any(m.id == decided.target.id for m in listing.members):
-                return CheckResult(False, f"{decided.name} is still in the member list of {name}.")
-        names = listed([row.member.label for row in voters])
-        return CheckResult(True, f"No member lists {decided.name} any more; asked {names}.")
-
-    return check
+    rest = [r for r in judge(world.view()).members if r.member.id != decided.target.id]
+    asked = [r for r in rest if not r.member.learner and r.member.client_urls]
+    voters = [r for r in asked if r.member.id not in decided.ailing]
+    if not voters:
+        return CheckResult(False, "The member list is not known yet.")
+    host, access = world.etcdctl(decided.host)
+    runner = world.runner(host)
+    for row in voters:
+        name = row.member.label
+        done = runner.run(member_list_json(access, [row.member.client_urls[0]]), timeout=ASK)
+        if not done.ok:
+            problem = causes.explain(done.err())
+            reason = problem.message if problem else causes.last_words(done.err())
+            return CheckResult(False, f"{name} does not tell its member list: {reason or 'no word'}.")
+        listing = answers.member_list(done.out())
+        if any(m.id == decided.target.id for m in listing.members):
+            return CheckResult(False, f"{decided.name} is still in the member list of {name}.")
+    names = listed([row.member.label for row in voters])
+    return CheckResult(True, f"No member lists {decided.name} any more; asked {names}.")
 
 
-def ask_name(decided: ReplaceDecision) -> Callable[[StepContext], Gate]:
+@deferred
+def ask_name(world: StepContext, decided: ReplaceDecision) -> Gate:
     """Gate for typing the member's name, with the present quorum arithmetic."""
-
-    def ask(world: StepContext) -> Gate:
-        target = decided.target
-        view = world.view()
-        return Gate(
-            GateKind.PHRASE,
-            decided.phrase,
-            f"Remove {decided.name} from the cluster? This cannot be undone.",
-            facts=(
-                ("Member", f"{decided.name} · ID {target.hex_id} · {listed(target.peer_urls)}"),
-                ("Down", in_short(signs_of(view, target)) or "checked"),
-                ("Quorum", quorum_after(view, target.id)),
-                ("Backup", _newest_backup(view, world.now())),
-            ),
-            command=f"etcdctl member remove {target.hex_id}",
-            action="Remove",
-        )
-
-    return ask
+    target = decided.target
+    view = world.view()
+    return Gate(
+        GateKind.PHRASE,
+        decided.phrase,
+        f"Remove {decided.name} from the cluster? This cannot be undone.",
+        facts=(
+            ("Member", f"{decided.name} · ID {target.hex_id} · {listed(target.peer_urls)}"),
+            ("Down", in_short(signs_of(view, target)) or "checked"),
+            ("Quorum", quorum_after(view, target.id)),
+            ("Backup", _newest_backup(view, world.now())),
+        ),
+        command=f"etcdctl member remove {target.hex_id}",
+        action="Remove",
+    )
 
 
 def quorum_after(view: ClusterView, member_id: int) -> str:
@@ -297,19 +272,16 @@ def only_watched(world: StepContext, report: Reporter) -> CheckResult:
     return CheckResult(True, "")
 
 
-def reachable(host: str) -> Check:
+@deferred
+def reachable(world: StepContext, host: str) -> CheckResult:
     """The host for the next command answers; the sentence says what to do if not."""
-
-    def check(world: StepContext) -> CheckResult:
-        try:
-            done = world.runner(host).run(("true",), timeout=ASK)
-        except EtcdTuiError as exc:
-            return CheckResult(
-                False,
-                f"{host}, on which this runs, does not answer: {exc.message} Nothing was done. Try again "
-                "when it is back; or stop, abandon this run (:resume) and start again: another host is "
-                "taken then.",
-            )
-        return CheckResult(done.ok, f"{host} answers." if done.ok else f"{host} cannot run commands.")
-
-    return check
+    try:
+        done = world.runner(host).run(("true",), timeout=ASK)
+    except EtcdTuiError as exc:
+        return CheckResult(
+            False,
+            f"{host}, on which this runs, does not answer: {exc.message} Nothing was done. Try again "
+            "when it is back; or stop, abandon this run (:resume) and start again: another host is "
+            "taken then.",
+        )
+    return CheckResult(done.ok, f"{host} answers." if done.ok else f"{host} cannot run commands.")

@@ -12,13 +12,24 @@ from etcdtui.openshift import oc_command as oc
 from etcdtui.openshift.api_objects import NODES, parse_nodes
 from etcdtui.openshift.machines import MACHINES, as_yaml, path
 from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.patience import patiently
-from etcdtui.procedures.engine.procedure import Check, Gate, KubernetesApi, Reporter, Step, StepContext
+from etcdtui.procedures.engine.procedure import (
+    Check,
+    Gate,
+    Goal,
+    KubernetesApi,
+    LocalWork,
+    ManualTask,
+    Reporter,
+    Step,
+    StepContext,
+)
 from etcdtui.procedures.replace import csr_steps
 from etcdtui.procedures.replace.checks import only_watched, removed
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
 from etcdtui.procedures.replace.operator_steps import MEMBER, delete_exactly, uid_of, unless
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.text import clean
 
 BUILD = 1800.0  # seconds for a machine to be created and to boot
@@ -90,13 +101,11 @@ def _delete(decided: ReplaceDecision) -> Step:
         key="machine old",
         title=f"Delete the machine {name}",
         why=f"{decided.name} ran on it. Its host and disk go with it. {then}",
-        action=Action.WORK,
-        argv=oc.command("delete", path(name)),
+        action=LocalWork(work, argv=oc.command("delete", path(name))),
         gate=gate,
         ask=unless(going, gate),
         prechecks=(removed(decided), still_its),
         already_done=going,
-        work=work,
         cancel="A deletion that has started continues.",
         changes=(Change(f"the machine {name} is deleted, with its host and disk", "cannot be undone"),),
     )
@@ -117,27 +126,24 @@ def _going(api: KubernetesApi, name: str, uid: str) -> CheckResult:
     return CheckResult(False, f"The machine {name} is there.")
 
 
-def _still_its_machine(decided: ReplaceDecision) -> Check:
+@deferred
+def _still_its_machine(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """The host has not returned meanwhile, and the machine still belongs to the node."""
-
-    def check(world: StepContext) -> CheckResult:
-        name = decided.platform.machine
-        api = world.objects()
-        going = _going(api, name, decided.platform.machine_uid)
-        if going.allowed:
-            return going
-        machine = api.get(path(name))
-        status = machine.get("status")
-        ref = status.get("nodeRef") if isinstance(status, dict) else None
-        node = str(ref.get("name") or "") if isinstance(ref, dict) else ""
-        if node and node != decided.target.name:
-            return CheckResult(False, f"The machine {name} is that of {node} now, not of {decided.name}.")
-        listing = world.view().members.value
-        if listing and any(m.name == decided.target.name for m in listing.members):
-            return CheckResult(False, f"{decided.name} is a member again: its machine is not deleted.")
-        return CheckResult(True, f"{name} is the machine of {decided.name}.")
-
-    return check
+    name = decided.platform.machine
+    api = world.objects()
+    going = _going(api, name, decided.platform.machine_uid)
+    if going.allowed:
+        return going
+    machine = api.get(path(name))
+    status = machine.get("status")
+    ref = status.get("nodeRef") if isinstance(status, dict) else None
+    node = str(ref.get("name") or "") if isinstance(ref, dict) else ""
+    if node and node != decided.target.name:
+        return CheckResult(False, f"The machine {name} is that of {node} now, not of {decided.name}.")
+    listing = world.view().members.value
+    if listing and any(m.name == decided.target.name for m in listing.members):
+        return CheckResult(False, f"{decided.name} is a member again: its machine is not deleted.")
+    return CheckResult(True, f"{name} is the machine of {decided.name}.")
 
 
 def _show(decided: ReplaceDecision) -> Step:
@@ -150,9 +156,8 @@ def _show(decided: ReplaceDecision) -> Step:
         key="machine shown",
         title="Show the new machine",
         why=f"It is {decided.platform.machine} under a new name.",
-        action=Action.WORK,
+        action=LocalWork(work),
         phase="Create the new machine",
-        work=work,
         changes=(),
     )
 
@@ -187,13 +192,11 @@ def _create(decided: ReplaceDecision) -> Step:
         key="machine new",
         title=f"Create the machine {name}",
         why=f"It is {decided.platform.machine} under a new name.",
-        action=Action.WORK,
+        action=LocalWork(work, argv=oc.command("create", MACHINES, body)),
         phase="Create the new machine",
-        argv=oc.command("create", MACHINES, body),
         gate=gate,
         ask=unless(there, gate),
         already_done=there,
-        work=work,
         cancel="A machine that was requested is created.",
         changes=(Change(f"the machine {name} is created", shlex.join(oc.command("delete", path(name)))),),
     )
@@ -206,10 +209,8 @@ def _comes(decided: ReplaceDecision) -> Step:
         key="host",
         title="Wait for the new host" if not by_hand else "Rebuild the host",
         why=_instructions(decided) if by_hand else "It boots and asks to become a node. That takes minutes.",
-        action=Action.HUMAN if by_hand else Action.WORK,
-        work=None if by_hand else only_watched,
-        verify=_asks_or_ready(decided),
-        verify_timeout=BUILD,
+        action=ManualTask() if by_hand else LocalWork(only_watched),
+        verify=Goal(_asks_or_ready(decided), BUILD),
         changes=(),
     )
 
@@ -230,10 +231,8 @@ def _awaited(key: str, title: str, why: str, verify: Check) -> Step:
         key=key,
         title=title,
         why=why,
-        action=Action.WORK,
-        work=only_watched,
-        verify=verify,
-        verify_timeout=JOIN,
+        action=LocalWork(only_watched),
+        verify=Goal(verify, JOIN),
         changes=(),
     )
 
@@ -264,12 +263,10 @@ def _old_node(decided: ReplaceDecision) -> Step:
         key="old node",
         title=f"Delete the old node {name}",
         why="If the new host has another name, every rollout waits for the old node.",
-        action=Action.WORK,
-        argv=oc.command("delete", node),
+        action=LocalWork(work, argv=oc.command("delete", node)),
         gate=gate,
         ask=unless(gone, gate),
         already_done=gone,
-        work=work,
         changes=(Change(f"the node {name} is deleted from the cluster"),),
     )
 
@@ -287,24 +284,19 @@ def _instructions(decided: ReplaceDecision) -> str:
     )
 
 
-def _asks_or_ready(decided: ReplaceDecision) -> Check:
+@deferred
+def _asks_or_ready(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """A certificate request waits for approval, or the node is Ready."""
-
-    def check(world: StepContext) -> CheckResult:
-        ready = node_state(decided, world.view())
-        if ready.allowed or not decided.platform.operator:
-            return ready
-        asks = csr_steps.waits(decided)(world)
-        return asks if asks.allowed else ready
-
-    return check
+    ready = node_state(decided, world.view())
+    if ready.allowed or not decided.platform.operator:
+        return ready
+    asks = csr_steps.waits(decided)(world)
+    return asks if asks.allowed else ready
 
 
-def _node_ready(decided: ReplaceDecision) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        return node_state(decided, world.view())
-
-    return check
+@deferred
+def _node_ready(world: StepContext, decided: ReplaceDecision) -> CheckResult:
+    return node_state(decided, world.view())
 
 
 def node_state(decided: ReplaceDecision, view: ClusterView) -> CheckResult:

@@ -16,19 +16,19 @@ from etcdtui.openshift import operators
 from etcdtui.openshift import quorum_guard as guard
 from etcdtui.openshift.api_objects import ETCD, NAMESPACE
 from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.patience import patiently
 from etcdtui.procedures.engine.procedure import (
-    Ask,
     Check,
     Gate,
     KubernetesApi,
+    LocalWork,
     Reporter,
     Step,
     StepContext,
-    Work,
 )
 from etcdtui.procedures.replace.decision import ReplaceDecision
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.text import clean, counted, listed
 
 GUARD_OFF = "guard off"
@@ -37,16 +37,13 @@ MEMBER = "Wait for the new member"
 LAST = "Turn on quorum guard, verify health"
 
 
-def unless(done: Check, gate: Gate) -> Ask:
+@deferred
+def unless(world: StepContext, done: Check, gate: Gate) -> Gate:
     """Ask only if an interrupted run has not done it already."""
-
-    def ask(world: StepContext) -> Gate:
-        try:
-            return Gate() if done(world).allowed else gate
-        except EtcdTuiError:
-            return gate
-
-    return ask
+    try:
+        return Gate() if done(world).allowed else gate
+    except EtcdTuiError:
+        return gate
 
 
 # -- quorum guard
@@ -60,12 +57,10 @@ def guard_off(prompt: str = "Turn off the quorum guard until the new member vote
         title="Turn off the quorum guard",
         why="With one healthy member less, the etcd operator refuses the rollout that is needed. A later "
         "step turns it on again; if this run ends before, every start of etcdtui reminds you.",
-        action=Action.WORK,
-        argv=oc.command("patch", ETCD, body),
+        action=LocalWork(_set_guard(off=True), argv=oc.command("patch", ETCD, body)),
         gate=gate,
         ask=unless(_guard_is(off=True), gate),
         already_done=_guard_is(off=True),
-        work=_set_guard(off=True),
         cancel="Once turned off, the quorum guard stays off; :debts turns it on.",
         changes=(Change("the quorum guard is turned off", ":debts turns it on again"),),
         skippable=False,
@@ -79,10 +74,8 @@ def guard_on(overrides: Any) -> Step:
         key=GUARD_ON,
         title="Turn on the quorum guard",
         why="Without it a rollout can break quorum.",
-        action=Action.WORK,
-        argv=oc.command("patch", ETCD, body),
+        action=LocalWork(_set_guard(off=False), argv=oc.command("patch", ETCD, body)),
         already_done=_guard_is(off=False),
-        work=_set_guard(off=False),
         cancel="The quorum guard stays off; every start of etcdtui reminds you.",
         phase=LAST,
         skippable=False,
@@ -92,11 +85,9 @@ def guard_on(overrides: Any) -> Step:
     )
 
 
-def _guard_is(*, off: bool) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        return _guard_verdict(world.objects().get(ETCD), off=off)
-
-    return check
+@deferred
+def _guard_is(world: StepContext, *, off: bool) -> CheckResult:
+    return _guard_verdict(world.objects().get(ETCD), off=off)
 
 
 def _guard_verdict(etcd: Mapping[str, Any], *, off: bool) -> CheckResult:
@@ -104,21 +95,19 @@ def _guard_verdict(etcd: Mapping[str, Any], *, off: bool) -> CheckResult:
     return CheckResult(is_off is off, f"The quorum guard is {'off' if is_off else 'on'}.")
 
 
-def _set_guard(*, off: bool) -> Work:
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        def turn() -> None:
-            api = world.objects()
-            etcd = api.get(ETCD)
-            if _guard_verdict(etcd, off=off).allowed:
-                return
-            report.before_change()
-            # Overrides that are left empty would block updates of OpenShift.
-            api.patch(ETCD, guard.off() if off else guard.on(guard.overrides(etcd)))
+@deferred_work
+def _set_guard(world: StepContext, report: Reporter, *, off: bool) -> CheckResult:
+    def turn() -> None:
+        api = world.objects()
+        etcd = api.get(ETCD)
+        if _guard_verdict(etcd, off=off).allowed:
+            return
+        report.before_change()
+        # Overrides that are left empty would block updates of OpenShift.
+        api.patch(ETCD, guard.off() if off else guard.on(guard.overrides(etcd)))
 
-        patiently(report, turn)
-        return _guard_verdict(patiently(report, lambda: world.objects().get(ETCD)), off=off)
-
-    return work
+    patiently(report, turn)
+    return _guard_verdict(patiently(report, lambda: world.objects().get(ETCD)), off=off)
 
 
 # -- secrets
@@ -132,12 +121,10 @@ def secrets(decided: ReplaceDecision) -> Step:
         key="secrets",
         title=f"Delete {them}",
         why="They hold the certificates of the old member; the operator issues new ones.",
-        action=Action.WORK,
-        argv=("oc", "delete", "secret", "-n", NAMESPACE, *old),
+        action=LocalWork(delete_secrets(old), argv=("oc", "delete", "secret", "-n", NAMESPACE, *old)),
         gate=gate,
         ask=unless(secrets_gone(old), gate),
         already_done=secrets_gone(old),
-        work=delete_secrets(old),
         changes=(Change(f"{them} are deleted; the operator issues new ones"),),
     )
 
@@ -148,25 +135,21 @@ def secrets_left(world: StepContext, secrets: Mapping[str, str]) -> list[str]:
     return [name for name, uid in secrets.items() if uid_of(api, operators.secret_path(name)) == uid]
 
 
-def secrets_gone(secrets: Mapping[str, str]) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        left = secrets_left(world, secrets)
-        if left:
-            return CheckResult(False, f"{listed(left)} {'is' if len(left) == 1 else 'are'} still there.")
-        return CheckResult(True, "The old secrets are gone.")
-
-    return check
+@deferred
+def secrets_gone(world: StepContext, secrets: Mapping[str, str]) -> CheckResult:
+    left = secrets_left(world, secrets)
+    if left:
+        return CheckResult(False, f"{listed(left)} {'is' if len(left) == 1 else 'are'} still there.")
+    return CheckResult(True, "The old secrets are gone.")
 
 
-def delete_secrets(secrets: Mapping[str, str]) -> Work:
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        api = patiently(report, lambda: world.objects())
-        for name, uid in secrets.items():
-            delete_exactly(api, operators.secret_path(name), uid, report)
-            report.say(f"{name}: deleted")
-        return patiently(report, lambda: secrets_gone(secrets)(world))
-
-    return work
+@deferred_work
+def delete_secrets(world: StepContext, report: Reporter, secrets: Mapping[str, str]) -> CheckResult:
+    api = patiently(report, lambda: world.objects())
+    for name, uid in secrets.items():
+        delete_exactly(api, operators.secret_path(name), uid, report)
+        report.say(f"{name}: deleted")
+    return patiently(report, lambda: secrets_gone(secrets)(world))
 
 
 def uid_of(api: KubernetesApi, path: str) -> str:
@@ -220,12 +203,10 @@ def redeploy(decided: ReplaceDecision) -> Step:
         key="redeploy",
         title="Force an etcd redeployment",
         why=f"It makes the operator start etcd on {decided.name} again, one host after another.",
-        action=Action.WORK,
-        argv=oc.command("patch", ETCD, body),
+        action=LocalWork(work, argv=oc.command("patch", ETCD, body)),
         gate=gate,
         ask=unless(asked, gate),
         already_done=asked,
-        work=work,
         cancel="A redeployment that has started continues.",
         changes=(Change("the operator is asked to redeploy etcd, and continues by itself"),),
     )

@@ -21,7 +21,15 @@ from etcdtui.model.members import Member
 from etcdtui.procedures.backup import plan as backup
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.debug_pods import opening, reached
-from etcdtui.procedures.engine.procedure import ClusterAccess, Gate, KubernetesApi, Procedure, Step
+from etcdtui.procedures.engine.procedure import (
+    ClusterAccess,
+    Gate,
+    Goal,
+    HostCommand,
+    KubernetesApi,
+    Procedure,
+    Step,
+)
 from etcdtui.procedures.move_aside import data_leaves
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.replace import backup_steps, checks, machine_steps, operator_steps, rejoin_steps
@@ -39,7 +47,7 @@ from etcdtui.procedures.replace.report import report_step
 from etcdtui.procedures.replace.stop_etcd import stop_steps
 from etcdtui.procedures.replace.survey import case_of, look
 from etcdtui.procedures.replace.verdict import judge_removal
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.text import clean, listed
 
 KIND = "replace"
@@ -366,9 +374,8 @@ def _remove(decided: ReplaceDecision) -> Step:
         key="remove",
         title=f"Remove {decided.name} from the member list",
         why="While listed, it counts for the quorum, and no member can be added safely.",
-        action=Action.COMMAND,
+        action=HostCommand(decided.remove.argv, explain=checks.explain_removal(decided)),
         host=decided.remove.host,
-        argv=decided.remove.argv,
         gate=Gate(GateKind.PHRASE, decided.phrase, f"Remove {decided.name} from the cluster?"),
         ask=checks.ask_name(decided),
         prechecks=(
@@ -379,10 +386,8 @@ def _remove(decided: ReplaceDecision) -> Step:
             *needless,
         ),
         already_done=checks.removed(decided),
-        verify=checks.removed_everywhere(decided),
-        verify_timeout=30.0,
+        verify=Goal(checks.removed_everywhere(decided), 30.0),
         cancel="Once removed, it can only return as a new member.",
         changes=(Change(f"{decided.name} is removed from the member list", "cannot be undone"),),
-        explain=checks.explain_removal(decided),
         skippable=False,
     )

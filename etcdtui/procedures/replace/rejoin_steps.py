@@ -14,12 +14,22 @@ from etcdtui.model.cluster.key_hashes import Sameness
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.procedure import Check, Gate, Reporter, Step, StepContext, Work
+from etcdtui.procedures.engine.deferred import deferred, deferred_work
+from etcdtui.procedures.engine.procedure import (
+    Gate,
+    Goal,
+    HostCommand,
+    LocalWork,
+    ManualTask,
+    Reporter,
+    Step,
+    StepContext,
+)
 from etcdtui.procedures.member.compare_hashes import compare_hashes
 from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.decision import Case, MachineReplacement, ReplaceDecision
 from etcdtui.procedures.replace.operator_steps import LAST, MEMBER
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.text import clean, counted, listed
 
 SCALE_UP = 900.0  # seconds for an image pull, a snapshot over the network, and a rollout on every host
@@ -41,10 +51,8 @@ def scale_up(decided: ReplaceDecision) -> Step:
         title=MEMBER,
         phase=MEMBER,
         why="The etcd operator adds it, and rolls out to every host. Change nothing meanwhile.",
-        action=Action.WORK,
-        work=checks.only_watched,
-        verify=new_voter(decided),
-        verify_timeout=SCALE_UP,
+        action=LocalWork(checks.only_watched),
+        verify=Goal(new_voter(decided), SCALE_UP),
         changes=(),
         cancel="The operator continues.",
     )
@@ -59,9 +67,8 @@ def by_hand(decided: ReplaceDecision) -> tuple[Step, ...]:
             key="add",
             title=f"Add {decided.name} as a member",
             why=f"It gets a new ID{kind}. It may start only after that.",
-            action=Action.COMMAND,
+            action=HostCommand(decided.add.argv, explain=_explain_add(decided)),
             host=decided.add.host,
-            argv=decided.add.argv,
             gate=Gate(
                 GateKind.CONFIRM,
                 prompt=f"Add {decided.name} as a new member?",
@@ -70,9 +77,8 @@ def by_hand(decided: ReplaceDecision) -> tuple[Step, ...]:
             ),
             prechecks=(checks.removed(decided), checks.others_well(decided), _may_add(decided)),
             already_done=there,
-            verify=there,
+            verify=Goal(there),
             cancel=f"Once added, {decided.name} must be started, or removed again.",
-            explain=_explain_add(decided),
             changes=(
                 Change(f"{decided.name} is added as a new member", "etcdctl member remove, with its new ID"),
             ),
@@ -85,10 +91,9 @@ def by_hand(decided: ReplaceDecision) -> tuple[Step, ...]:
             f"ETCD_INITIAL_CLUSTER={decided.initial_cluster} ETCD_INITIAL_CLUSTER_STATE=existing "
             f"ETCD_NAME={decided.target.name} (or the flags --initial-cluster, --initial-cluster-state, "
             f"--name of its static pod).{_manifest_back(decided)}",
-            action=Action.HUMAN,
+            action=ManualTask(),
             host=decided.host,
-            verify=_joined(decided),
-            verify_timeout=300.0,
+            verify=Goal(_joined(decided), 300.0),
             cancel=f"{decided.name} is a member that does not run: start or remove it soon.",
         ),
     ]
@@ -98,12 +103,10 @@ def by_hand(decided: ReplaceDecision) -> tuple[Step, ...]:
                 key="promote",
                 title=f"Promote {decided.name} to voting member",
                 why="A learner has no vote. It is promoted once it has caught up with the leader.",
-                action=Action.WORK,
+                action=LocalWork(_promote(decided)),
                 prechecks=(checks.others_well(decided),),
                 already_done=new_voter(decided),
-                work=_promote(decided),
-                verify=new_voter(decided),
-                verify_timeout=120.0,
+                verify=Goal(new_voter(decided), 120.0),
                 cancel="It stays a learner.",
                 changes=(Change(f"{decided.name} becomes a voting member"),),
                 skippable=False,
@@ -126,10 +129,8 @@ def health_steps(decided: ReplaceDecision) -> tuple[Step, ...]:
             title="Verify cluster health",
             why=f"All members healthy, all etcd pods ready, no alarm, failure tolerance {decided.tolerance}.",
             phase=LAST,
-            action=Action.WORK,
-            work=checks.only_watched,
-            verify=_whole(decided),
-            verify_timeout=WHOLE,
+            action=LocalWork(checks.only_watched),
+            verify=Goal(_whole(decided), WHOLE),
             changes=(),
         ),
         Step(
@@ -137,42 +138,34 @@ def health_steps(decided: ReplaceDecision) -> tuple[Step, ...]:
             title="Compare the keys of all members",
             why="Every member must have the same hash at one revision.",
             phase=LAST,
-            action=Action.WORK,
-            work=_same_keys(decided),
+            action=LocalWork(_same_keys(decided)),
             changes=(),
         ),
     )
 
 
-def new_voter(decided: ReplaceDecision) -> Check:
+@deferred
+def new_voter(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """A new voter exists, is healthy and has caught up; until then the sentence shows its progress."""
-
-    def check(world: StepContext) -> CheckResult:
-        view = world.view()
-        rows = newcomers(decided, view)
-        if not rows:
-            obstacles = (_hinders(decided, view), _around(decided, view), _old_disk(decided))
-            return CheckResult(
-                False, " ".join(("No new member yet.", *(words for words in obstacles if words)))
-            )
-        if len(rows) > 1 + len(decided.after):
-            names = listed([f"{r.member.label} ({r.member.hex_id})" for r in rows])
-            return CheckResult(False, f"{names} are new: one was expected. Find out who adds members.")
-        row = rows[0]
-        name = f"{row.member.label} ({row.member.hex_id})"
-        if not row.member.started:
-            return CheckResult(
-                False, f"{name} is added and has not started. {_around(decided, view)}".strip()
-            )
-        if row.member.learner or row.state is MemberState.LEARNER:
-            return CheckResult(False, f"{name} is a learner{_behind(row)}. {_around(decided, view)}".strip())
-        if not row.votes:
-            return CheckResult(False, f"{name} {in_words(row.state)}. {_around(decided, view)}".strip())
-        if row.lag is None or row.lag > LAGGING:
-            return CheckResult(False, f"{name} votes{_behind(row)}.")
-        return CheckResult(True, f"{name} votes, {counted(row.lag, 'entry', 'entries')} behind the leader.")
-
-    return check
+    view = world.view()
+    rows = newcomers(decided, view)
+    if not rows:
+        obstacles = (_hinders(decided, view), _around(decided, view), _old_disk(decided))
+        return CheckResult(False, " ".join(("No new member yet.", *(words for words in obstacles if words))))
+    if len(rows) > 1 + len(decided.after):
+        names = listed([f"{r.member.label} ({r.member.hex_id})" for r in rows])
+        return CheckResult(False, f"{names} are new: one was expected. Find out who adds members.")
+    row = rows[0]
+    name = f"{row.member.label} ({row.member.hex_id})"
+    if not row.member.started:
+        return CheckResult(False, f"{name} is added and has not started. {_around(decided, view)}".strip())
+    if row.member.learner or row.state is MemberState.LEARNER:
+        return CheckResult(False, f"{name} is a learner{_behind(row)}. {_around(decided, view)}".strip())
+    if not row.votes:
+        return CheckResult(False, f"{name} {in_words(row.state)}. {_around(decided, view)}".strip())
+    if row.lag is None or row.lag > LAGGING:
+        return CheckResult(False, f"{name} votes{_behind(row)}.")
+    return CheckResult(True, f"{name} votes, {counted(row.lag, 'entry', 'entries')} behind the leader.")
 
 
 def _hinders(decided: ReplaceDecision, view: ClusterView) -> str:
@@ -216,22 +209,18 @@ def _around(decided: ReplaceDecision, view: ClusterView) -> str:
     return " ".join(sentences)
 
 
-def _may_add(decided: ReplaceDecision) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        return may_add(world.view(), learner=decided.learner, now=world.now())
-
-    return check
+@deferred
+def _may_add(world: StepContext, decided: ReplaceDecision) -> CheckResult:
+    return may_add(world.view(), learner=decided.learner, now=world.now())
 
 
-def _in_list(decided: ReplaceDecision) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        rows = newcomers(decided, world.view())
-        mine = [r for r in rows if set(r.member.peer_urls) & set(decided.target.peer_urls)]
-        if not mine:
-            return CheckResult(False, f"{decided.name} is not in the member list yet.")
-        return CheckResult(True, f"{decided.name} is in the member list again, as {mine[0].member.hex_id}.")
-
-    return check
+@deferred
+def _in_list(world: StepContext, decided: ReplaceDecision) -> CheckResult:
+    rows = newcomers(decided, world.view())
+    mine = [r for r in rows if set(r.member.peer_urls) & set(decided.target.peer_urls)]
+    if not mine:
+        return CheckResult(False, f"{decided.name} is not in the member list yet.")
+    return CheckResult(True, f"{decided.name} is in the member list again, as {mine[0].member.hex_id}.")
 
 
 def _explain_add(decided: ReplaceDecision) -> Callable[[int, str], str]:
@@ -246,46 +235,41 @@ def _explain_add(decided: ReplaceDecision) -> Callable[[int, str], str]:
     return words
 
 
-def _joined(decided: ReplaceDecision) -> Check:
+@deferred
+def _joined(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """The new member has started and caught up; whether it votes is checked later."""
+    verdict = new_voter(decided)(world)
+    rows = newcomers(decided, world.view())
+    if rows and rows[0].member.started and rows[0].current:
+        return CheckResult(True, verdict.reason)
+    return verdict
 
-    def check(world: StepContext) -> CheckResult:
-        verdict = new_voter(decided)(world)
+
+@deferred_work
+def _promote(world: StepContext, report: Reporter, decided: ReplaceDecision) -> CheckResult:
+    last = ""
+    while not report.cancelled.wait(PAUSE):
         rows = newcomers(decided, world.view())
-        if rows and rows[0].member.started and rows[0].current:
-            return CheckResult(True, verdict.reason)
-        return verdict
-
-    return check
-
-
-def _promote(decided: ReplaceDecision) -> Callable[[StepContext, Reporter], CheckResult]:
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        last = ""
-        while not report.cancelled.wait(PAUSE):
-            rows = newcomers(decided, world.view())
-            if not rows:
-                return CheckResult(False, f"{decided.name} is not in the member list any more.")
-            member = rows[0].member
-            if not member.learner:
-                return CheckResult(True, f"{member.label} votes.")
-            try:
-                host, access = world.etcdctl(decided.host)
-                argv = member_promote(access, member.id)
-                done = world.runner(host).run(argv, timeout=checks.ASK)
-            except Unreachable as exc:
-                last = _once(report, last, f"{exc.message} Waiting for a host to ask from.")
-                continue
-            if done.ok:
-                return CheckResult(True, f"{member.label} ({member.hex_id}) was promoted, asked from {host}.")
-            problem = causes.explain(done.err())
-            why = clean(causes.last_words(done.err())) or (problem.message if problem else "no word")
-            if "in sync" not in why and problem is None:
-                return CheckResult(False, f"{member.label} was not promoted: {why}.")
-            last = _once(report, last, f"Not yet: {why}{_behind(rows[0])}.")
-        return CheckResult(False, f"{decided.name} is still a learner.")
-
-    return work
+        if not rows:
+            return CheckResult(False, f"{decided.name} is not in the member list any more.")
+        member = rows[0].member
+        if not member.learner:
+            return CheckResult(True, f"{member.label} votes.")
+        try:
+            host, access = world.etcdctl(decided.host)
+            argv = member_promote(access, member.id)
+            done = world.runner(host).run(argv, timeout=checks.ASK)
+        except Unreachable as exc:
+            last = _once(report, last, f"{exc.message} Waiting for a host to ask from.")
+            continue
+        if done.ok:
+            return CheckResult(True, f"{member.label} ({member.hex_id}) was promoted, asked from {host}.")
+        problem = causes.explain(done.err())
+        why = clean(causes.last_words(done.err())) or (problem.message if problem else "no word")
+        if "in sync" not in why and problem is None:
+            return CheckResult(False, f"{member.label} was not promoted: {why}.")
+        last = _once(report, last, f"Not yet: {why}{_behind(rows[0])}.")
+    return CheckResult(False, f"{decided.name} is still a learner.")
 
 
 def _once(report: Reporter, before: str, now: str) -> str:
@@ -294,40 +278,34 @@ def _once(report: Reporter, before: str, now: str) -> str:
     return now
 
 
-def _whole(decided: ReplaceDecision) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        view = world.view()
-        health = judge(view)
-        voters = [r for r in health.members if not r.member.learner]
-        looked = [r for r in health.members if r.member.id not in decided.ailing]
-        lacking = [f"{r.member.label} {in_words(r.state)}" for r in looked if not r.well]
-        if lacking:
-            return CheckResult(False, f"Not yet: {listed(lacking)}.")
-        # The operator may add a member again that was only removed.
-        surplus = len(voters) > decided.voters and not decided.only_removed
-        if len(voters) < decided.voters or surplus:
-            return CheckResult(
-                False, f"{counted(len(voters), 'voting member')}, {decided.voters} are needed."
-            )
-        alarms = [f"{r.member.label} {' '.join(r.status.alarms)}" for r in voters if r.status]
-        alarms = [alarm for alarm in alarms if not alarm.endswith(" ")]
-        if alarms:
-            return CheckResult(False, f"Alarms: {listed(alarms)}.")
-        tolerance = decided.tolerance
-        if health.quorum.tolerance < tolerance:
-            return CheckResult(
-                False, f"Failure tolerance is {health.quorum.tolerance}, {tolerance} is needed."
-            )
-        unready = _unready(decided, view, [r.member.name for r in looked if not r.member.learner])
-        if unready:
-            return CheckResult(False, unready)
-        can = f"tolerates {counted(health.quorum.tolerance, 'failure')}"
-        if decided.ailing:
-            before = f"{counted(len(decided.ailing), 'other member')} failed before"
-            return CheckResult(True, f"The new member is healthy, no alarm, {can}; {before}.")
-        return CheckResult(True, f"{len(voters)}/{len(voters)} members healthy, no alarm, {can}.")
-
-    return check
+@deferred
+def _whole(world: StepContext, decided: ReplaceDecision) -> CheckResult:
+    view = world.view()
+    health = judge(view)
+    voters = [r for r in health.members if not r.member.learner]
+    looked = [r for r in health.members if r.member.id not in decided.ailing]
+    lacking = [f"{r.member.label} {in_words(r.state)}" for r in looked if not r.well]
+    if lacking:
+        return CheckResult(False, f"Not yet: {listed(lacking)}.")
+    # The operator may add a member again that was only removed.
+    surplus = len(voters) > decided.voters and not decided.only_removed
+    if len(voters) < decided.voters or surplus:
+        return CheckResult(False, f"{counted(len(voters), 'voting member')}, {decided.voters} are needed.")
+    alarms = [f"{r.member.label} {' '.join(r.status.alarms)}" for r in voters if r.status]
+    alarms = [alarm for alarm in alarms if not alarm.endswith(" ")]
+    if alarms:
+        return CheckResult(False, f"Alarms: {listed(alarms)}.")
+    tolerance = decided.tolerance
+    if health.quorum.tolerance < tolerance:
+        return CheckResult(False, f"Failure tolerance is {health.quorum.tolerance}, {tolerance} is needed.")
+    unready = _unready(decided, view, [r.member.name for r in looked if not r.member.learner])
+    if unready:
+        return CheckResult(False, unready)
+    can = f"tolerates {counted(health.quorum.tolerance, 'failure')}"
+    if decided.ailing:
+        before = f"{counted(len(decided.ailing), 'other member')} failed before"
+        return CheckResult(True, f"The new member is healthy, no alarm, {can}; {before}.")
+    return CheckResult(True, f"{len(voters)}/{len(voters)} members healthy, no alarm, {can}.")
 
 
 def _unready(decided: ReplaceDecision, view: ClusterView, names: list[str]) -> str:
@@ -351,11 +329,9 @@ def _unready(decided: ReplaceDecision, view: ClusterView, names: list[str]) -> s
     return ""
 
 
-def _same_keys(decided: ReplaceDecision) -> Work:
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        return _compared(decided, world, report)
-
-    return work
+@deferred_work
+def _same_keys(world: StepContext, report: Reporter, decided: ReplaceDecision) -> CheckResult:
+    return _compared(decided, world, report)
 
 
 def _compared(decided: ReplaceDecision, world: StepContext, report: Reporter) -> CheckResult:

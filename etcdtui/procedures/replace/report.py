@@ -6,12 +6,11 @@ from collections.abc import Iterator, Sequence
 
 from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.procedures.engine.procedure import NEXT_STEPS, Reporter, Step, StepContext
+from etcdtui.procedures.engine.procedure import NEXT_STEPS, LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.move_aside import stays_within
 from etcdtui.procedures.replace.decision import Case, ReplaceDecision
 from etcdtui.procedures.replace.operator_steps import LAST
 from etcdtui.procedures.replace.rejoin_steps import newcomers
-from etcdtui.procedures.states import Action
 from etcdtui.text import counted, listed
 
 LOOK = 20.0  # seconds for querying the final state from every source
@@ -41,8 +40,7 @@ def report_step(all_of_them: Sequence[ReplaceDecision]) -> Step:
         title="Report what was done",
         why="Every command and its output is in the journal (J).",
         phase=LAST,
-        action=Action.WORK,
-        work=work,
+        action=LocalWork(work),
         skippable=False,
         changes=(),
     )

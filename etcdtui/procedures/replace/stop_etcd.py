@@ -5,12 +5,13 @@ from __future__ import annotations
 from etcdtui.model.cluster.hostnames import same_machine
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.procedure import Check, Gate, Step, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext
 from etcdtui.procedures.host_query import look, unknown
 from etcdtui.procedures.move_aside import apart, move, stays_within
 from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.decision import ReplaceDecision
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.shell import script
 from etcdtui.text import clean
 
@@ -38,9 +39,8 @@ def stop_steps(decided: ReplaceDecision) -> tuple[Step, ...]:
                     kept=decided.manifest_aside,
                 ),
             ),
-            action=Action.COMMAND,
+            action=HostCommand(move(sudo, decided.manifest, decided.manifest_aside)),
             host=host,
-            argv=move(sudo, decided.manifest, decided.manifest_aside),
             gate=Gate(
                 GateKind.CONFIRM,
                 prompt=f"Stop etcd on {host}? Its data is kept.",
@@ -49,8 +49,7 @@ def stop_steps(decided: ReplaceDecision) -> tuple[Step, ...]:
             ),
             prechecks=(*before, checks.may_go(decided)),
             already_done=_stopped(decided),
-            verify=_stopped(decided),
-            verify_timeout=STOPPED_WITHIN,
+            verify=Goal(_stopped(decided), STOPPED_WITHIN),
             skippable=False,
         ),
         Step(
@@ -66,12 +65,11 @@ def stop_steps(decided: ReplaceDecision) -> tuple[Step, ...]:
                     kept=decided.data_aside,
                 ),
             ),
-            action=Action.COMMAND,
+            action=HostCommand((*sudo, "mv", "-n", "-T", "--", decided.data, decided.data_aside)),
             host=host,
-            argv=(*sudo, "mv", "-n", "-T", "--", decided.data, decided.data_aside),
             prechecks=(_right_host(decided), _stopped(decided), _one_mount(decided)),
             already_done=_put_aside(decided),
-            verify=_put_aside(decided),
+            verify=Goal(_put_aside(decided)),
             skippable=False,
         ),
     )
@@ -86,77 +84,64 @@ def state_of(decided: ReplaceDecision, world: StepContext) -> frozenset[str] | N
     return None if words is None else frozenset(words)
 
 
-def _stopped(decided: ReplaceDecision) -> Check:
+@deferred
+def _stopped(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """The manifest is moved away and no container runs."""
-
-    def check(world: StepContext) -> CheckResult:
-        state = state_of(decided, world)
-        if state is None:
-            return CheckResult(False, unknown(decided.host))
-        if "manifest" in state:
-            return CheckResult(
-                False, f"{decided.manifest} is still on {decided.host}: the kubelet starts it."
-            )
-        if "no-runtime" in state:
-            return CheckResult(False, f"crictl on {decided.host} does not tell whether etcd still runs.")
-        if "running" in state:
-            return CheckResult(False, f"etcd's container on {decided.host} still runs.")
-        kept = "" if "manifest-kept" in state else " There was no manifest to be moved."
-        return CheckResult(True, f"etcd on {decided.host} is stopped, no container of it runs.{kept}")
-
-    return check
+    state = state_of(decided, world)
+    if state is None:
+        return CheckResult(False, unknown(decided.host))
+    if "manifest" in state:
+        return CheckResult(False, f"{decided.manifest} is still on {decided.host}: the kubelet starts it.")
+    if "no-runtime" in state:
+        return CheckResult(False, f"crictl on {decided.host} does not tell whether etcd still runs.")
+    if "running" in state:
+        return CheckResult(False, f"etcd's container on {decided.host} still runs.")
+    kept = "" if "manifest-kept" in state else " There was no manifest to be moved."
+    return CheckResult(True, f"etcd on {decided.host} is stopped, no container of it runs.{kept}")
 
 
-def _one_mount(decided: ReplaceDecision) -> Check:
+@deferred
+def _one_mount(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """The data can be moved by a rename, as planned."""
-
-    def check(world: StepContext) -> CheckResult:
-        state = state_of(decided, world)
-        if state is None:
-            return CheckResult(False, unknown(decided.host))
-        if {"data", "apart"} <= state:
-            return CheckResult(False, apart(decided.host, decided.data, decided.data_aside))
-        return CheckResult(True, f"{decided.data} can be renamed to {decided.data_aside}.")
-
-    return check
+    state = state_of(decided, world)
+    if state is None:
+        return CheckResult(False, unknown(decided.host))
+    if {"data", "apart"} <= state:
+        return CheckResult(False, apart(decided.host, decided.data, decided.data_aside))
+    return CheckResult(True, f"{decided.data} can be renamed to {decided.data_aside}.")
 
 
-def _put_aside(decided: ReplaceDecision) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        state = state_of(decided, world)
-        if state is None:
-            return CheckResult(False, unknown(decided.host))
-        if "data" in state:
-            if "data-kept" in state:
-                return CheckResult(
-                    False,
-                    f"{decided.data_aside} is there already, and {decided.data} again: etcd was started "
-                    f"once more on {decided.host}. Look there.",
-                )
-            return CheckResult(False, f"{decided.data} is still on {decided.host}.")
+@deferred
+def _put_aside(world: StepContext, decided: ReplaceDecision) -> CheckResult:
+    state = state_of(decided, world)
+    if state is None:
+        return CheckResult(False, unknown(decided.host))
+    if "data" in state:
         if "data-kept" in state:
-            return CheckResult(True, f"The old data is kept as {decided.data_aside} on {decided.host}.")
-        return CheckResult(True, f"There is no data of etcd on {decided.host}.")
+            return CheckResult(
+                False,
+                f"{decided.data_aside} is there already, and {decided.data} again: etcd was started "
+                f"once more on {decided.host}. Look there.",
+            )
+        return CheckResult(False, f"{decided.data} is still on {decided.host}.")
+    if "data-kept" in state:
+        return CheckResult(True, f"The old data is kept as {decided.data_aside} on {decided.host}.")
+    return CheckResult(True, f"There is no data of etcd on {decided.host}.")
 
-    return check
 
-
-def _right_host(decided: ReplaceDecision) -> Check:
+@deferred
+def _right_host(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """The host is the machine that the member is named after."""
-
-    def check(world: StepContext) -> CheckResult:
-        known = next((h for h in world.view().hosts if h.name == decided.host), None)
-        hostname = known.facts.value.hostname if known and known.facts.value else ""
-        names = {name for name in (known.node if known else "", hostname) if name}
-        wanted = decided.target.name
-        if not names:
-            return CheckResult(False, f"{decided.host} has not said yet which machine it is.")
-        if any(same_machine(wanted, name) for name in names):
-            return CheckResult(True, f"{decided.host} is {wanted}.")
-        return CheckResult(
-            False,
-            f"The host that answers as {decided.host} calls itself {clean(sorted(names)[0], 100)}: it may be "
-            "another machine at that address. Nothing is moved there.",
-        )
-
-    return check
+    known = next((h for h in world.view().hosts if h.name == decided.host), None)
+    hostname = known.facts.value.hostname if known and known.facts.value else ""
+    names = {name for name in (known.node if known else "", hostname) if name}
+    wanted = decided.target.name
+    if not names:
+        return CheckResult(False, f"{decided.host} has not said yet which machine it is.")
+    if any(same_machine(wanted, name) for name in names):
+        return CheckResult(True, f"{decided.host} is {wanted}.")
+    return CheckResult(
+        False,
+        f"The host that answers as {decided.host} calls itself {clean(sorted(names)[0], 100)}: it may be "
+        "another machine at that address. Nothing is moved there.",
+    )

@@ -10,6 +10,7 @@ from etcdtui.model.cluster.hostnames import same_machine
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.openshift.host.printed_values import by_word
+from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Check, StepContext
 from etcdtui.procedures.host_query import look, unknown
 from etcdtui.procedures.move_aside import apart
@@ -97,21 +98,18 @@ def in_crictl(state: HostState, names: Sequence[str]) -> str:
     return f" (crictl: {clean('; '.join(lines), 300)})" if lines else ""
 
 
-def right_host(decided: RestoreTargets, master: Master) -> Check:
+@deferred
+def right_host(world: StepContext, decided: RestoreTargets, master: Master) -> CheckResult:
     """The host is the machine that the plan means."""
-
-    def check(world: StepContext) -> CheckResult:
-        hostname = state_of(decided, master, world).hostname
-        names = {master.node, master.host}
-        if any(same_machine(hostname, name) for name in names):
-            return CheckResult(True, f"{master.host} is {master.node}.")
-        return CheckResult(
-            False,
-            f"The host that answers as {master.host} calls itself {clean(hostname, 100) or 'nothing'}, not "
-            f"{master.node}: it may be another machine at that address. Nothing is changed there.",
-        )
-
-    return check
+    hostname = state_of(decided, master, world).hostname
+    names = {master.node, master.host}
+    if any(same_machine(hostname, name) for name in names):
+        return CheckResult(True, f"{master.host} is {master.node}.")
+    return CheckResult(
+        False,
+        f"The host that answers as {master.host} calls itself {clean(hostname, 100) or 'nothing'}, not "
+        f"{master.node}: it may be another machine at that address. Nothing is changed there.",
+    )
 
 
 def pod_stopped(decided: RestoreTargets, master: Master, pod: str) -> Check:
@@ -140,34 +138,28 @@ def _stopped(decided: RestoreTargets, master: Master, pod: str, state: HostState
     )
 
 
-def all_stopped(decided: RestoreTargets) -> Check:
+@deferred
+def all_stopped(world: StepContext, decided: RestoreTargets) -> CheckResult:
     """On every other reachable host the old cluster is stopped and its data moved away."""
-
-    def check(world: StepContext) -> CheckResult:
-        for master in decided.reached:
-            state = state_of(decided, master, world)  # one query, so that all facts are from the same moment
-            stopped = [_stopped(decided, master, pod, state) for pod in decided.pods]
-            for verdict in (*stopped, _set_aside(decided, master, state)):
-                if not verdict.allowed:
-                    return verdict
-        names = listed([m.host for m in decided.reached])
-        return CheckResult(
-            True, f"On {names} nothing of etcd runs any more." if names else "There is no other host."
-        )
-
-    return check
+    for master in decided.reached:
+        state = state_of(decided, master, world)  # one query, so that all facts are from the same moment
+        stopped = [_stopped(decided, master, pod, state) for pod in decided.pods]
+        for verdict in (*stopped, _set_aside(decided, master, state)):
+            if not verdict.allowed:
+                return verdict
+    names = listed([m.host for m in decided.reached])
+    return CheckResult(
+        True, f"On {names} nothing of etcd runs any more." if names else "There is no other host."
+    )
 
 
-def one_mount(decided: RestoreTargets, master: Master) -> Check:
+@deferred
+def one_mount(world: StepContext, decided: RestoreTargets, master: Master) -> CheckResult:
     """The data can be moved by a rename, as planned."""
-
-    def check(world: StepContext) -> CheckResult:
-        state, kept = state_of(decided, master, world), decided.data_aside(master)
-        if state.data and state.apart:
-            return CheckResult(False, apart(master.host, master.data, kept))
-        return CheckResult(True, f"{master.data} can be renamed to {kept}.")
-
-    return check
+    state, kept = state_of(decided, master, world), decided.data_aside(master)
+    if state.data and state.apart:
+        return CheckResult(False, apart(master.host, master.data, kept))
+    return CheckResult(True, f"{master.data} can be renamed to {kept}.")
 
 
 def data_is_away(decided: RestoreTargets, master: Master) -> Check:
@@ -190,53 +182,48 @@ def _set_aside(decided: RestoreTargets, master: Master, state: HostState) -> Che
     return CheckResult(True, f"There is no data of etcd on {master.host}.", {"no_data": True})
 
 
-def silent(decided: RestoreTargets, master: Master) -> Check:
+@deferred
+def silent(world: StepContext, decided: RestoreTargets, master: Master) -> CheckResult:
     """A host that is supposed to be off does not answer, neither by SSH nor, as
     far as that can be checked, its etcd."""
-
-    def check(world: StepContext) -> CheckResult:
-        try:
-            world.runner(master.host).run(("true",), timeout=ASK)
-        except Unreachable:
-            pass
-        except EtcdTuiError as exc:
-            return CheckResult(
-                False, f"{master.host} is not off, it answers: {exc.message} Stop its etcd, then plan again."
-            )
-        else:
-            return CheckResult(
-                False, f"{master.host} answers by SSH again: it is not off. Plan again, with it."
-            )
-        view = world.view()
-        endpoint = next((e for e in view.endpoints if e.url == master.client_url), None)
-        if endpoint is not None and endpoint.status.current(view.now, endpoint.fresh) is not None:
-            return CheckResult(
-                False,
-                f"etcd on {master.host} answers: the host is not off. Power it off first, or it forms a "
-                "second cluster.",
-            )
-        problem = endpoint.status.problem if endpoint is not None else None
-        if problem is None or _of_the_asker(problem):
-            return CheckResult(
-                True,
-                f"{master.host} does not answer by SSH. Its etcd could not be checked: only you confirm that "
-                "it is off.",
-            )
-        if problem.fault in ANSWERS:
-            return CheckResult(
-                False,
-                f"Something answers at the client URL of {master.host}: {problem.message.rstrip('.')}. Power "
-                "the host off first, or it forms a second cluster.",
-            )
-        if problem.fault is Fault.REFUSED:
-            return CheckResult(
-                True,
-                f"{master.host} does not answer by SSH, and refuses connections to etcd. Only you confirm "
-                "that it is off.",
-            )
-        return CheckResult(True, f"Nothing of {master.host} answers.")
-
-    return check
+    try:
+        world.runner(master.host).run(("true",), timeout=ASK)
+    except Unreachable:
+        pass
+    except EtcdTuiError as exc:
+        return CheckResult(
+            False, f"{master.host} is not off, it answers: {exc.message} Stop its etcd, then plan again."
+        )
+    else:
+        return CheckResult(False, f"{master.host} answers by SSH again: it is not off. Plan again, with it.")
+    view = world.view()
+    endpoint = next((e for e in view.endpoints if e.url == master.client_url), None)
+    if endpoint is not None and endpoint.status.current(view.now, endpoint.fresh) is not None:
+        return CheckResult(
+            False,
+            f"etcd on {master.host} answers: the host is not off. Power it off first, or it forms a "
+            "second cluster.",
+        )
+    problem = endpoint.status.problem if endpoint is not None else None
+    if problem is None or _of_the_asker(problem):
+        return CheckResult(
+            True,
+            f"{master.host} does not answer by SSH. Its etcd could not be checked: only you confirm that "
+            "it is off.",
+        )
+    if problem.fault in ANSWERS:
+        return CheckResult(
+            False,
+            f"Something answers at the client URL of {master.host}: {problem.message.rstrip('.')}. Power "
+            "the host off first, or it forms a second cluster.",
+        )
+    if problem.fault is Fault.REFUSED:
+        return CheckResult(
+            True,
+            f"{master.host} does not answer by SSH, and refuses connections to etcd. Only you confirm "
+            "that it is off.",
+        )
+    return CheckResult(True, f"Nothing of {master.host} answers.")
 
 
 def _of_the_asker(problem: Problem) -> bool:

@@ -18,7 +18,8 @@ from etcdtui.model.cluster.hostnames import same_machine
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.members import Member
-from etcdtui.procedures.engine.procedure import NEXT_STEPS, Check, Gate, Step, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import NEXT_STEPS, Gate, Goal, Step, StepContext
 from etcdtui.procedures.engine.unfinished_jobs import UnfinishedJob, none_runs
 from etcdtui.procedures.restore.decision import ANSWERS, Master, RestoreTargets
 from etcdtui.procedures.restore.host_state import pod_stopped, right_host, state_of
@@ -186,38 +187,32 @@ def _kept(master: Master, undo: Undo, places: Places) -> tuple[str, ...]:
     return found if undo.beside is not None else found[:1]  # older records know only the first
 
 
-def _still_kept(before: RestoreTargets, undo: Undo, places: Places) -> Check:
+@deferred
+def _still_kept(world: StepContext, before: RestoreTargets, undo: Undo, places: Places) -> CheckResult:
     """The old data exists on every host. It may be deleted by now, as the end of a restore advises."""
-
-    def check(world: StepContext) -> CheckResult:
-        for master in stopped_hosts(before):
-            # Before the script runs, data that was not moved yet is the old data.
-            there = (*_kept(master, undo, places), *(() if undo.ran else (master.data,)))
-            if master.host in undo.bare or found_at(master, there, world):
-                continue
-            return CheckResult(
-                False,
-                f"The old data of {master.host} is gone: {listed(there)} is not there. Nothing is stopped.",
-            )
-        return CheckResult(True, "The old data of every host is there.")
-
-    return check
-
-
-def _unmade(master: Master, kept: tuple[str, ...]) -> Check:
-    """No new data was made since: a rollout may start etcd again after it was stopped."""
-
-    def check(world: StepContext) -> CheckResult:
-        old = found_at(master, (master.data,), world) and found_at(master, kept, world)
-        if not old:
-            return CheckResult(True, f"Nothing on {master.host} is in the way of its old data.")
+    for master in stopped_hosts(before):
+        # Before the script runs, data that was not moved yet is the old data.
+        there = (*_kept(master, undo, places), *(() if undo.ran else (master.data,)))
+        if master.host in undo.bare or found_at(master, there, world):
+            continue
         return CheckResult(
             False,
-            f"{master.data} is on {master.host} again, while its old data is {old}: etcd was started once "
-            f"more. Move {master.data} away, then try again.",
+            f"The old data of {master.host} is gone: {listed(there)} is not there. Nothing is stopped.",
         )
+    return CheckResult(True, "The old data of every host is there.")
 
-    return check
+
+@deferred
+def _unmade(world: StepContext, master: Master, kept: tuple[str, ...]) -> CheckResult:
+    """No new data was made since: a rollout may start etcd again after it was stopped."""
+    old = found_at(master, (master.data,), world) and found_at(master, kept, world)
+    if not old:
+        return CheckResult(True, f"Nothing on {master.host} is in the way of its old data.")
+    return CheckResult(
+        False,
+        f"{master.data} is on {master.host} again, while its old data is {old}: etcd was started once "
+        f"more. Move {master.data} away, then try again.",
+    )
 
 
 def _data_back(
@@ -247,16 +242,14 @@ def _data_back(
     return replace(step, already_done=returned)
 
 
-def _nothing_runs(now: RestoreTargets) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        for master in now.reached:
-            for pod in now.pods:
-                verdict = pod_stopped(now, master, pod)(world)
-                if not verdict.allowed:
-                    return verdict
-        return CheckResult(True, "etcd is stopped on every host.")
-
-    return check
+@deferred
+def _nothing_runs(world: StepContext, now: RestoreTargets) -> CheckResult:
+    for master in now.reached:
+        for pod in now.pods:
+            verdict = pod_stopped(now, master, pod)(world)
+            if not verdict.allowed:
+                return verdict
+    return CheckResult(True, "etcd is stopped on every host.")
 
 
 def _manifest_back(now: RestoreTargets, master: Master, pod: str, undo: Undo, places: Places) -> Step:
@@ -313,9 +306,12 @@ def quorum_step(before: RestoreTargets, bare: tuple[str, ...] = (), *, ran: bool
         key="quorum",
         title="Wait for the old quorum" if had else "Wait for etcd on every host",
         why=without,
-        verify=check,
-        verify_timeout=BACK_WITHIN,
-        usual_seconds=60.0,
+        verify=Goal(
+            check,
+            BACK_WITHIN,
+            usual_seconds=60.0,
+            alternatives="Keep waiting, or find the etcd that does not start: "
+            "sudo crictl ps -a on each host.",
+        ),
         estimate=60.0,
-        alternatives="Keep waiting, or find the etcd that does not start: sudo crictl ps -a on each host.",
     )

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from etcdtui.procedures.engine.procedure import ManualCommand
-from etcdtui.procedures.states import Action, Choice, Ending, GateKind, StepState
+from etcdtui.procedures.engine.procedure import ManualCommand, ManualTask
+from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
 from etcdtui.text import age, clean
 from etcdtui.ui.procedure.run_state import ShownRun
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, first_of, spread, wrap
@@ -100,5 +100,7 @@ def by_human(run: ShownRun) -> bool:
     """Whether the current step waits for a manual action."""
     step = run.current
     return (
-        step is not None and step.action is Action.HUMAN and run.records[step.key].state is StepState.WAITING
+        step is not None
+        and isinstance(step.action, ManualTask)
+        and run.records[step.key].state is StepState.WAITING
     )

@@ -7,8 +7,8 @@ from typing import ClassVar
 from textual.binding import BindingType
 
 from etcdtui.procedures.engine.phases import Phase
-from etcdtui.procedures.engine.procedure import Step
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.engine.procedure import HostJob, Step
+from etcdtui.procedures.states import GateKind
 from etcdtui.text import age, clean
 from etcdtui.ui import bindings as keys
 from etcdtui.ui.page import TextPage
@@ -44,8 +44,8 @@ def _step(run: ShownRun, step: Step) -> list[Paragraph]:
     if record.sentence and not record.checked and record.sentence != step.why:
         out.append(_labelled("result", clean(record.sentence, 4000)))
     out.append(_labelled("why", clean(step.why, 2000)))
-    if step.host or step.action is Action.JOB:
-        job = " (continues if the connection drops)" if step.action is Action.JOB else ""
+    if step.host or isinstance(step.action, HostJob):
+        job = " (continues if the connection drops)" if isinstance(step.action, HostJob) else ""
         out.append(_labelled("host", f"{clean(step.host, 200)}{job}"))
     if step.argv:
         out.append(_labelled("command", clean(command_of(step), 8000), Role.STRONG))
@@ -60,8 +60,8 @@ def _step(run: ShownRun, step: Step) -> list[Paragraph]:
             out.append(_labelled("undo", clean(change.undo, 1000), Role.STRONG))
     if step.cancel:
         out.append(_labelled("stopping", clean(step.cancel, 1000)))
-    if step.usual_seconds:
-        out.append(_labelled("takes", f"up to {age(step.usual_seconds)}"))
+    if step.verify and step.verify.usual_seconds:
+        out.append(_labelled("takes", f"up to {age(step.verify.usual_seconds)}"))
     if record.output:
         out += [Paragraph(((f"  {'output':<{LABEL}}", Role.MUTED),)), *output(run, step)]
     return out

@@ -5,8 +5,8 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 
-from etcdtui.procedures.engine.procedure import Gate, Labelled, ManualCommand, Step
-from etcdtui.procedures.states import Action, Choice, GateKind, StepState
+from etcdtui.procedures.engine.procedure import Gate, HostJob, Labelled, ManualCommand, Step
+from etcdtui.procedures.states import Choice, GateKind, StepState
 from etcdtui.text import age, clean, command_line, size
 from etcdtui.ui.procedure.banner import WHY, by_human, command_lines
 from etcdtui.ui.procedure.run_state import ShownRun, StepRecord
@@ -185,7 +185,8 @@ def _awaited(record: StepRecord, width: int) -> list[Line]:
 def _bytes(step: Step, record: StepRecord) -> Line:
     """Bytes transferred, total, rate, and time left."""
     measured = record.measured or 0
-    total, about = record.total or step.expected or 0, "" if record.total else "about "
+    expected = step.action.expected if isinstance(step.action, HostJob) else None
+    total, about = record.total or expected or 0, "" if record.total else "about "
     spans: list[Span] = [("  ", Role.PLAIN)]
     if total:
         share = min(1.0 if record.total else 0.99, measured / total)
@@ -208,5 +209,5 @@ def copied(run: ShownRun, steps: tuple[Step, ...]) -> str:
     """The text to copy: the alternative command, manual commands, or the exact ones."""
     if not run.started and run.procedure.instead is not None:
         return run.procedure.instead.command
-    by_hand = [one.command for step in steps for one in step.by_hand if step.action is Action.HUMAN]
+    by_hand = [one.command for step in steps for one in step.by_hand]
     return "\n".join(by_hand or [command_of(step) for step in steps if step.argv])

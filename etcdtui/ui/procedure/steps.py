@@ -5,8 +5,8 @@ from __future__ import annotations
 from rich.cells import cell_len
 
 from etcdtui.procedures.engine.phases import Phase
-from etcdtui.procedures.engine.procedure import Gate, Step
-from etcdtui.procedures.states import Action, GateKind, StepState
+from etcdtui.procedures.engine.procedure import Gate, ManualTask, Step
+from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.text import age, clean
 from etcdtui.ui.procedure.run_state import ACTIVE, ShownRun
 from etcdtui.ui.rendering.styled_text import Paragraph, Role, Span, fit
@@ -86,7 +86,7 @@ def asks(steps: tuple[Step, ...]) -> str:
     confirmed = [step for step in steps if step.gate.kind is GateKind.CONFIRM]
     if confirmed:
         return "asks" if any(step.skip_if is None for step in confirmed) else "may ask"
-    return "you do this" if any(step.action is Action.HUMAN for step in steps) else ""
+    return "you do this" if any(isinstance(step.action, ManualTask) for step in steps) else ""
 
 
 def _typed(gate: Gate) -> str:

@@ -8,8 +8,7 @@ from etcdtui.model.cluster.view import EndpointView
 from etcdtui.model.diagnosis.probe import Page, Probe
 from etcdtui.model.readings import Reading
 from etcdtui.openshift.machines import MACHINES
-from etcdtui.procedures.engine.procedure import Step
-from etcdtui.procedures.states import Action
+from etcdtui.procedures.engine.procedure import HostCommand, Step
 from tests.replacing import NEW, FakeApi, Situation, one_down, tried
 from tests.support.prechecks.scene import Scene, fail_second_member, make_read_only
 from tests.views import NOW, api, endpoint, gone, healthy, host, member
@@ -100,7 +99,7 @@ WITHOUT_OPERATOR = {
 
 class Replacement(Scene):
     def apply(self, step: Step) -> None:
-        if step.action is Action.COMMAND:
+        if isinstance(step.action, HostCommand):
             self.world.run(step.host, step.argv)
 
 

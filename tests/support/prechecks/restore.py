@@ -17,13 +17,12 @@ from etcdtui.model.readings import Reading
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.releases import Ovn
 from etcdtui.openshift.restore_scripts import recognise
-from etcdtui.procedures.engine.procedure import Step
+from etcdtui.procedures.engine.procedure import HostJob, Step
 from etcdtui.procedures.engine.unfinished_jobs import UnfinishedJob
 from etcdtui.procedures.restore import undo_steps
 from etcdtui.procedures.restore.decision import FreshBackup, Master, QuorumDecision, RestoreTargets
 from etcdtui.procedures.restore.step_order import steps_of
 from etcdtui.procedures.restore.steps.moved_files import moved
-from etcdtui.procedures.states import Action
 from etcdtui.remote.etcd_data import SECTOR
 from etcdtui.remote.jobs import Job
 from etcdtui.remote.runner import Completed
@@ -293,7 +292,7 @@ class Restore(Scene):
         if step.key.startswith(("stop ", "aside ")):
             (change,) = step.changes
             host.move(change.path, change.kept)
-        elif step.action is Action.JOB and step.key != "fresh":
+        elif isinstance(step.action, HostJob) and step.key != "fresh":
             self.jobs.start(host, replace(JOB, id=f"job-{len(self.jobs.began)}", argv=step.argv), 1)
 
 

@@ -11,7 +11,16 @@ from typing import Any
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import EndpointView
-from etcdtui.procedures.engine.procedure import Check, Event, Finished, Step, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import (
+    Check,
+    Event,
+    Finished,
+    HostJob,
+    LocalWork,
+    Step,
+    StepChanged,
+    UserAnswer,
+)
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Choice
 from etcdtui.remote.runner import Completed
@@ -68,10 +77,15 @@ class Scene:
         jobs, find_runner = FakeJobs(needs=0), self.world.runner
 
         def work(world: object, report: object) -> CheckResult:
-            started.append(self.step.work)
+            started.append(self.step.key)
             return CheckResult(True, "Done.")
 
-        step = replace(self.step, work=self.step.work and work, verify=None, watch=None)
+        action = self.step.action
+        if isinstance(action, LocalWork):
+            action = replace(action, run=work)
+        elif isinstance(action, HostJob):
+            action = replace(action, watch=None)
+        step = replace(self.step, action=action, verify=None)
         self.world.runner = lambda host: _Interceptor(host, find_runner(host), step.argv, started)
         finished, _ = run(procedure(step), Journal(journal), world=self.world, jobs=jobs, human=Confirmer())
         return finished, bool(started or jobs.begun)

@@ -12,13 +12,13 @@ from etcdtui.errors import Cancelled, NotFound, Unreachable
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.openshift import ovn
 from etcdtui.openshift import releases as eras
-from etcdtui.procedures.engine.procedure import Reporter, Step, StepContext
+from etcdtui.procedures.engine.procedure import LocalWork, ManualTask, Reporter, Step, StepContext
 from etcdtui.procedures.restore import plan as restore
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps import check_etcd as restore_etcd
 from etcdtui.procedures.restore.steps import restart_ovn as restore_ovn
 from etcdtui.procedures.restore.steps.restart_ovn import ovn_steps
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from tests.procedures import FakeRunner, FakeWorld
 from tests.unit.procedures.restore.test_restore_plan import looked, placed, plan
 from tests.unit.procedures.restore.test_restore_steps import Quiet
@@ -125,8 +125,12 @@ def test_on_a_master_databases_go_services_restart_and_its_pod_is_made_anew() ->
     host = told.recovery.host
     runner, restart = FakeRunner(host), step(told, f"ovn {host}")
     runner.on("rm -f /var/lib/ovn-ic/etc/*.db && systemctl restart ovs-vswitchd ovsdb-server")
-    assert restart.gate.kind is GateKind.CONFIRM and restart.gate.optional and restart.work is not None
-    found = restart.work(world(cluster, runner), cast(Reporter, Quiet()))
+    assert (
+        restart.gate.kind is GateKind.CONFIRM
+        and restart.gate.optional
+        and isinstance(restart.action, LocalWork)
+    )
+    found = restart.action.run(world(cluster, runner), cast(Reporter, Quiet()))
     assert found.allowed and cluster.deleted == [told.recovery.node] and len(runner.ran) == 1
 
 
@@ -134,7 +138,7 @@ def test_services_that_do_not_restart_are_told_and_no_pod_is_deleted() -> None:
     cluster, told = Cluster(), decided()
     runner = FakeRunner(told.recovery.host)
     runner.on("sh", status=5, err="Unit ovsdb-server.service not found.\n")
-    work = step(told, f"ovn {told.recovery.host}").work
+    work = step(told, f"ovn {told.recovery.host}").action.run
     assert work is not None
     found = work(world(cluster, runner), cast(Reporter, Quiet()))
     assert not found.allowed and "ovsdb-server.service not found" in found.reason and not cluster.deleted
@@ -145,7 +149,7 @@ def test_a_host_that_drops_the_line_is_waited_for_by_its_name() -> None:
     host = told.recovery.host
     runner = FakeRunner(host)
     runner.on("sh", raises=Unreachable(f"{host}: the connection ended."))
-    work = step(told, f"ovn {host}").work
+    work = step(told, f"ovn {host}").action.run
     quiet.cancelled.set()
     with pytest.raises(Cancelled, match=f"{host} did not answer"):
         assert work is not None and work(world(Cluster(), runner), cast(Reporter, quiet))
@@ -154,7 +158,7 @@ def test_a_host_that_drops_the_line_is_waited_for_by_its_name() -> None:
 
 def test_the_control_planes_pods_alone_are_deleted_first() -> None:
     cluster = Cluster("worker-0")
-    work = step(decided(), "ovn").work
+    work = step(decided(), "ovn").action.run
     assert work is not None and work(world(cluster), cast(Reporter, Quiet())).allowed
     assert cluster.deleted == ["control"]
 
@@ -165,7 +169,7 @@ def test_pods_of_the_control_plane_come_back_elsewhere_than_on_hosts_that_are_of
     del cluster.pods["control"]
     for node in ("masternode2", "masternode3"):
         cluster.pods[f"control {node}"] = cluster.pod(ovn.CONTROL, node, BEFORE)
-    work = step(told, "ovn").work
+    work = step(told, "ovn").action.run
     assert work is not None
     found = work(world(cluster), cast(Reporter, Quiet()))
     assert found.allowed and found.reason.endswith("ovnkube-control-plane on masternode1 are ready.")
@@ -174,15 +178,15 @@ def test_pods_of_the_control_plane_come_back_elsewhere_than_on_hosts_that_are_of
 
 def test_other_nodes_are_for_people_and_looked_at() -> None:
     cluster, workers = Cluster("worker-0", "worker-1"), step(decided(), "ovn workers")
-    assert workers.action is Action.HUMAN and workers.verify is not None
+    assert isinstance(workers.action, ManualTask) and workers.verify is not None
     assert "for n in $(oc get nodes" in workers.argv[-1] and "ssh core@$n" in workers.argv[-1]
-    found = workers.verify(world(cluster))
+    found = workers.verify.check(world(cluster))
     assert not found.allowed and "worker-0 and worker-1" in found.reason
     cluster.pods["worker-0"] = cluster.pod(ovn.NODE, "worker-0", AFTER)
-    assert "not restarted yet on worker-1." in workers.verify(world(cluster)).reason
+    assert "not restarted yet on worker-1." in workers.verify.check(world(cluster)).reason
     cluster.pods["worker-1"] = cluster.pod(ovn.NODE, "worker-1", AFTER)
-    assert workers.verify(world(cluster)).allowed
-    assert workers.verify(world(Cluster())).reason == "There is no other node."
+    assert workers.verify.check(world(cluster)).allowed
+    assert workers.verify.check(world(Cluster())).reason == "There is no other node."
 
 
 def test_another_network_is_left_alone() -> None:

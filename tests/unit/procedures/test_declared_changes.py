@@ -5,7 +5,7 @@ from pathlib import Path
 
 from etcdtui import procedures
 
-RUNS = {"COMMAND", "JOB", "WORK"}
+RUNS = {"HostCommand", "HostJob", "LocalWork"}
 
 
 def running_steps():
@@ -16,7 +16,7 @@ def running_steps():
                 continue
             words = {word.arg: word.value for word in call.keywords}
             actions = ast.walk(words["action"]) if "action" in words else ()
-            if RUNS & {getattr(node, "attr", "") for node in actions}:
+            if RUNS & {getattr(node, "id", "") for node in actions}:
                 yield f"{path.name}:{call.lineno}", words
 
 

@@ -12,13 +12,13 @@ from pathlib import Path
 import pytest
 
 from etcdtui import procedures
-from etcdtui.procedures.engine.procedure import Step
-from etcdtui.procedures.states import Action, Ending
+from etcdtui.procedures.engine.procedure import HostCommand, HostJob, LocalWork, Step
+from etcdtui.procedures.states import Ending
 from tests.support.prechecks import repair, replacement, restore, routine
 
 SCENES = (*restore.SCENES, *replacement.SCENES, *repair.SCENES, *routine.SCENES)
 SOURCE = Path(procedures.__path__[0])
-ACTIONS = {Action.COMMAND, Action.JOB, Action.WORK}
+ACTIONS = HostCommand | HostJob | LocalWork
 REPORTING = {"watchers", "ovn by hand", "next"}  # steps that run nothing, and whose precheck makes a report
 TESTED_ELSEWHERE = ("repair/defragment_*", "repair/nospace_*")
 
@@ -46,7 +46,7 @@ def test_step_runs_without_a_fault(make, key, tmp_path):
     scene = make().advance_to(key)
     finished, started = scene.run_step(tmp_path)
     assert finished.ending is Ending.DONE, finished.sentence
-    assert started == (scene.step.action in ACTIONS)
+    assert started == isinstance(scene.step.action, ACTIONS)
 
 
 @pytest.mark.parametrize(("make", "key"), STEPS)

@@ -6,14 +6,14 @@ from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift.api_objects import NODES
 from etcdtui.openshift.api_ready import parse_ready, ready_script
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.procedure import Check, Reporter, Step, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import Goal, LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import Master, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.host_state import state_of
 from etcdtui.procedures.restore.steps.check_etcd import ASK, restored
 from etcdtui.procedures.restore.steps.check_keys import keys_step
 from etcdtui.procedures.restore.steps.missing_manifests import started_step, unstarted
 from etcdtui.procedures.restore.steps.nodes_ready import node_steps
-from etcdtui.procedures.states import Action
 from etcdtui.text import clean
 
 ETCD_WITHIN = 300.0  # seconds: the restore pod waits 5 s for its file, then restores and starts
@@ -39,12 +39,14 @@ def etcd_step(decided: RestoreDecision) -> Step:
         title=f"Wait for etcd on {host}",
         why="It must be the only member and hold the keys of the backup.",
         host=host,
-        verify=restored(decided),
-        verify_timeout=ETCD_WITHIN,
-        usual_seconds=60.0,
+        verify=Goal(
+            restored(decided),
+            ETCD_WITHIN,
+            usual_seconds=60.0,
+            alternatives=f"Keep waiting, or read its log on {host} (sudo crictl ps -a, sudo crictl logs ID). "
+            "To undo the restore: stop here, then :putback.",
+        ),
         estimate=60.0,
-        alternatives=f"Keep waiting, or read its log on {host} (sudo crictl ps -a, sudo crictl logs ID). To "
-        "undo the restore: stop here, then :putback.",
         skippable=False,
     )
 
@@ -56,31 +58,31 @@ def api_step(decided: RestoreTargets, why: str) -> Step:
         title="Wait for the API",
         why=why,
         host=host,
-        verify=_api_back(decided),
-        verify_timeout=API_WITHIN,
-        usual_seconds=300.0,
+        verify=Goal(
+            _api_back(decided),
+            API_WITHIN,
+            usual_seconds=300.0,
+            alternatives=f"Keep waiting, or read the log of kube-apiserver on {host} (sudo crictl logs ID).",
+        ),
         estimate=180.0,
-        alternatives=f"Keep waiting, or read the log of kube-apiserver on {host} (sudo crictl logs ID).",
     )
 
 
 # -- the API, nodes
 
 
-def _api_back(decided: RestoreTargets) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        state = state_of(decided, decided.recovery, world)
-        host = decided.recovery.host
-        if "kube-apiserver" in decided.pods and "kube-apiserver" not in state.running:
-            lacks = "kube-apiserver" in unstarted(decided, state)
-            why = f": there is no {decided.recovery.manifest('kube-apiserver')}" if lacks else " yet"
-            return CheckResult(False, f"kube-apiserver on {host} does not run{why}.")
-        if not decided.api:
-            return _ready(decided.recovery, world)
-        nodes = world.objects().get_list(NODES)
-        return CheckResult(True, f"The API answers, and knows {len(nodes)} nodes.")
-
-    return check
+@deferred
+def _api_back(world: StepContext, decided: RestoreTargets) -> CheckResult:
+    state = state_of(decided, decided.recovery, world)
+    host = decided.recovery.host
+    if "kube-apiserver" in decided.pods and "kube-apiserver" not in state.running:
+        lacks = "kube-apiserver" in unstarted(decided, state)
+        why = f": there is no {decided.recovery.manifest('kube-apiserver')}" if lacks else " yet"
+        return CheckResult(False, f"kube-apiserver on {host} does not run{why}.")
+    if not decided.api:
+        return _ready(decided.recovery, world)
+    nodes = world.objects().get_list(NODES)
+    return CheckResult(True, f"The API answers, and knows {len(nodes)} nodes.")
 
 
 def _ready(master: Master, world: StepContext) -> CheckResult:
@@ -124,14 +126,14 @@ def _kubelet(master: Master) -> Step:
         key=f"kubelet {master.host}",
         title=f"Restart the kubelet on {master.host}",
         why="It still watches the API from before the restore.",
-        action=Action.WORK,
+        action=LocalWork(restart, argv=argv),
         host=master.host,
-        argv=argv,
-        work=restart,
-        verify=active,
-        verify_timeout=60.0,
-        usual_seconds=15.0,
+        verify=Goal(
+            active,
+            60.0,
+            usual_seconds=15.0,
+            alternatives=f"Read its log on {master.host} (sudo journalctl -u {unit}), or skip this.",
+        ),
         estimate=15.0,
         changes=(Change("its kubelet was restarted", host=master.host),),
-        alternatives=f"Read its log on {master.host} (sudo journalctl -u {unit}), or skip this.",
     )

@@ -19,7 +19,8 @@ from etcdtui.model.members import EndpointStatus
 from etcdtui.model.revision_bump import RAISE
 from etcdtui.openshift.host.host_output import parse_access, script_failed
 from etcdtui.openshift.host.host_scripts import access_script
-from etcdtui.procedures.engine.procedure import Check, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.text import clean, grouped, listed
 
@@ -39,41 +40,38 @@ def access_of(decided: RestoreTargets, world: StepContext) -> ClientAccess:
     return access.client(recovery.layout.sudo, (recovery.client_url,))
 
 
-def restored(decided: RestoreDecision) -> Check:
+@deferred
+def restored(world: StepContext, decided: RestoreDecision) -> CheckResult:
     """The only member is the host itself, it has a leader, and the number of keys at the backup's revision,
     or at the raised one, matches the verified backup."""
-
-    def check(world: StepContext) -> CheckResult:
-        host, backup = decided.recovery.host, decided.backup
-        access = access_of(decided, world)
-        status = alone(decided, world, access)
-        if isinstance(status, CheckResult):
-            return status
-        if status.revision < backup.revision:
-            return CheckResult(
-                False,
-                f"etcd of {host} is at revision {grouped(status.revision)}, the backup at "
-                f"{grouped(backup.revision)}: that is not the backup.",
-            )
-        point = point_of(decided, world, access)
-        same = point is not None and point.keys == backup.live_keys
-        if point is not None and point.certain and not same:
-            return CheckResult(
-                False,
-                f"At revision {grouped(point.revision)} etcd of {host} has {grouped(point.keys)} keys, the "
-                f"backup has {grouped(backup.live_keys)}: that is not the backup.",
-            )
-        keys = f", all {grouped(backup.live_keys)} keys of the backup" if same else ""
-        seen = seen_before(decided, world)
-        if seen < status.revision:
-            keys += f"; above {grouped(seen)}, the last that anybody saw"
+    host, backup = decided.recovery.host, decided.backup
+    access = access_of(decided, world)
+    status = alone(decided, world, access)
+    if isinstance(status, CheckResult):
+        return status
+    if status.revision < backup.revision:
         return CheckResult(
-            True,
-            f"etcd of {host} is healthy and alone, revision {grouped(status.revision)}{keys}.",
-            {"revision": status.revision},
+            False,
+            f"etcd of {host} is at revision {grouped(status.revision)}, the backup at "
+            f"{grouped(backup.revision)}: that is not the backup.",
         )
-
-    return check
+    point = point_of(decided, world, access)
+    same = point is not None and point.keys == backup.live_keys
+    if point is not None and point.certain and not same:
+        return CheckResult(
+            False,
+            f"At revision {grouped(point.revision)} etcd of {host} has {grouped(point.keys)} keys, the "
+            f"backup has {grouped(backup.live_keys)}: that is not the backup.",
+        )
+    keys = f", all {grouped(backup.live_keys)} keys of the backup" if same else ""
+    seen = seen_before(decided, world)
+    if seen < status.revision:
+        keys += f"; above {grouped(seen)}, the last that anybody saw"
+    return CheckResult(
+        True,
+        f"etcd of {host} is healthy and alone, revision {grouped(status.revision)}{keys}.",
+        {"revision": status.revision},
+    )
 
 
 def alone(decided: RestoreTargets, world: StepContext, access: ClientAccess) -> EndpointStatus | CheckResult:

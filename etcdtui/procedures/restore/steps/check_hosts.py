@@ -7,6 +7,7 @@ from collections.abc import Callable
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift.restore_scripts import HostReport
+from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Check, Gate, Step, StepContext
 from etcdtui.procedures.restore import choose, revision_bump
 from etcdtui.procedures.restore.decision import Acceptance, RestoreDecision, RestoreTargets
@@ -51,16 +52,14 @@ def _writable(world: StepContext) -> CheckResult:
     )
 
 
-def _reached(decided: RestoreTargets) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        for master in (decided.recovery, *decided.reached):
-            try:
-                world.runner(master.host).run(("true",), timeout=choose.ANSWER)
-            except EtcdTuiError as exc:
-                return CheckResult(False, f"{master.host} is unreachable by SSH: {exc.message}")
-        return CheckResult(True, "SSH ok on every host.")
-
-    return check
+@deferred
+def _reached(world: StepContext, decided: RestoreTargets) -> CheckResult:
+    for master in (decided.recovery, *decided.reached):
+        try:
+            world.runner(master.host).run(("true",), timeout=choose.ANSWER)
+        except EtcdTuiError as exc:
+            return CheckResult(False, f"{master.host} is unreachable by SSH: {exc.message}")
+    return CheckResult(True, "SSH ok on every host.")
 
 
 def fit(decided: RestoreDecision) -> Check:
@@ -69,31 +68,29 @@ def fit(decided: RestoreDecision) -> Check:
     return as_planned(decided, sizes, has, lambda told: revision_bump.still_asked(decided, told))
 
 
+@deferred
 def as_planned(
+    world: StepContext,
     decided: RestoreTargets,
     sizes: tuple[int, int],
     has: str,
     also: Callable[[HostReport], bool] = lambda report: True,
-) -> Check:
+) -> CheckResult:
     """The recovery host is as planned: it has room for files of these ``sizes``, and its scripts are the
     same. ``also`` is an additional condition, ``has`` describes the result for people."""
-
-    def check(world: StepContext) -> CheckResult:
-        host = next((h for h in world.view().hosts if h.name == decided.recovery.host), None)
-        if host is None:
-            return CheckResult(False, f"{decided.recovery.host} is not a known host.")
-        told = report(world, host)
-        try:
-            script = choose.fit(world.view(), host, told, sizes)
-        except NotAllowed as exc:
-            return CheckResult(False, f"{host.name}: {exc.message}")
-        found = (script.does.containers, script.stopped, script.kept)
-        if found != (
-            decided.waiting_pods,
-            decided.moved_manifests,
-            decided.moved_data,
-        ) or not also(told):
-            return CheckResult(False, f"The scripts on {host.name} have changed since the plan: plan again.")
-        return CheckResult(True, f"{host.name} has {has}.")
-
-    return check
+    host = next((h for h in world.view().hosts if h.name == decided.recovery.host), None)
+    if host is None:
+        return CheckResult(False, f"{decided.recovery.host} is not a known host.")
+    told = report(world, host)
+    try:
+        script = choose.fit(world.view(), host, told, sizes)
+    except NotAllowed as exc:
+        return CheckResult(False, f"{host.name}: {exc.message}")
+    found = (script.does.containers, script.stopped, script.kept)
+    if found != (
+        decided.waiting_pods,
+        decided.moved_manifests,
+        decided.moved_data,
+    ) or not also(told):
+        return CheckResult(False, f"The scripts on {host.name} have changed since the plan: plan again.")
+    return CheckResult(True, f"{host.name} has {has}.")

@@ -9,10 +9,10 @@ from etcdtui.etcd import json_shapes as shapes
 from etcdtui.etcd.commands import etcdctl
 from etcdtui.etcd.snapshot.contents import Contents, Entry
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.procedures.engine.procedure import Reporter, Step, StepContext, Work
+from etcdtui.procedures.engine.deferred import deferred_work
+from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps.check_etcd import ASK, access_of, point_of, why_not
-from etcdtui.procedures.states import Action
 from etcdtui.text import clean, grouped
 
 SAMPLES = 8  # each costs one call of etcdctl
@@ -24,9 +24,8 @@ def keys_step(decided: RestoreDecision) -> Step:
         key="keys",
         title="Compare keys with the backup",
         why=f"{SAMPLES} keys of the snapshot are looked up; no value is read.",
-        action=Action.WORK,
+        action=LocalWork(_compare(decided)),
         host=host,
-        work=_compare(decided),
         estimate=10.0,
         changes=(),
     )
@@ -41,40 +40,38 @@ def samples(entries: Iterable[Entry], count: int = SAMPLES, total: int = 0) -> l
     return found[:count] if len(found) <= count else [*found[: count - 1], found[-1]]
 
 
-def _compare(decided: RestoreDecision) -> Work:
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        backup, host = decided.backup, decided.recovery.host
-        folder = world.backup_locations.folder / backup.home if backup.host else Path(backup.directory)
-        with Contents(folder / backup.snapshot.name, cancelled=report.cancelled.is_set) as contents:
-            chosen = samples(contents.live(), total=backup.live_keys)
-        if not chosen:
-            return CheckResult(True, "The backup holds no key that could be looked up.")
-        access = access_of(decided, world)
-        point = point_of(decided, world, access)
-        if point is None:
-            return CheckResult(
-                True, f"Revision {grouped(backup.revision)} is compacted on {host} already: not compared."
-            )
-        since: list[str] = []  # differences that may come from later writes
-        for entry in chosen:
-            name = clean(entry.text, 200)
-            words = ("get", entry.text, "--keys-only", "--consistency=s", f"--rev={point.revision}")
-            argv = etcdctl(access, *words, endpoints=(decided.recovery.client_url,), json=True, timeout="15s")
-            done = world.runner(host).run(argv, timeout=ASK)
-            if not done.ok:
-                return CheckResult(False, f"{name} cannot be looked up on {host}: {why_not(done.err())}")
-            wrong = _wrong(entry, _changed(done.out()), host)
-            if wrong and point.certain:
-                return CheckResult(False, wrong)
-            since += [wrong] if wrong else []
-            report.say(wrong or f"{name}  revision {entry.revision[0]}")
-        if len(since) == len(chosen):
-            return CheckResult(False, f"Not one key of the backup is as it was. {since[0]}")
-        more = f"; {len(since)} of them may have been changed since" if since else ""
-        same = f"{len(chosen) - len(since)} of {len(chosen)} keys" if since else f"{len(chosen)} keys"
-        return CheckResult(True, f"{same} of the backup are in etcd of {host} as they were{more}.")
-
-    return work
+@deferred_work
+def _compare(world: StepContext, report: Reporter, decided: RestoreDecision) -> CheckResult:
+    backup, host = decided.backup, decided.recovery.host
+    folder = world.backup_locations.folder / backup.home if backup.host else Path(backup.directory)
+    with Contents(folder / backup.snapshot.name, cancelled=report.cancelled.is_set) as contents:
+        chosen = samples(contents.live(), total=backup.live_keys)
+    if not chosen:
+        return CheckResult(True, "The backup holds no key that could be looked up.")
+    access = access_of(decided, world)
+    point = point_of(decided, world, access)
+    if point is None:
+        return CheckResult(
+            True, f"Revision {grouped(backup.revision)} is compacted on {host} already: not compared."
+        )
+    since: list[str] = []  # differences that may come from later writes
+    for entry in chosen:
+        name = clean(entry.text, 200)
+        words = ("get", entry.text, "--keys-only", "--consistency=s", f"--rev={point.revision}")
+        argv = etcdctl(access, *words, endpoints=(decided.recovery.client_url,), json=True, timeout="15s")
+        done = world.runner(host).run(argv, timeout=ASK)
+        if not done.ok:
+            return CheckResult(False, f"{name} cannot be looked up on {host}: {why_not(done.err())}")
+        wrong = _wrong(entry, _changed(done.out()), host)
+        if wrong and point.certain:
+            return CheckResult(False, wrong)
+        since += [wrong] if wrong else []
+        report.say(wrong or f"{name}  revision {entry.revision[0]}")
+    if len(since) == len(chosen):
+        return CheckResult(False, f"Not one key of the backup is as it was. {since[0]}")
+    more = f"; {len(since)} of them may have been changed since" if since else ""
+    same = f"{len(chosen) - len(since)} of {len(chosen)} keys" if since else f"{len(chosen)} keys"
+    return CheckResult(True, f"{same} of the backup are in etcd of {host} as they were{more}.")
 
 
 def _wrong(entry: Entry, revision: int | None, host: str) -> str:

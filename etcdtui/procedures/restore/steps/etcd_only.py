@@ -15,8 +15,17 @@ from etcdtui.openshift import operators
 from etcdtui.openshift import quorum_guard as guard
 from etcdtui.openshift.api_objects import ETCD, OPERATORS, parse_conditions, parse_operators
 from etcdtui.openshift.releases import DISABLE
+from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.patience import patiently
-from etcdtui.procedures.engine.procedure import Gate, Reporter, Step, StepContext, Work
+from etcdtui.procedures.engine.procedure import (
+    Gate,
+    Goal,
+    HostJob,
+    LocalWork,
+    Reporter,
+    Step,
+    StepContext,
+)
 from etcdtui.procedures.restore.decision import Master, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.host_state import pod_stopped, right_host
 from etcdtui.procedures.restore.script_progress import watch
@@ -46,7 +55,7 @@ from etcdtui.procedures.restore.steps.stop_hosts import (
     stop_pod,
     usual,
 )
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.text import clean, listed
 
 STOPPED_WITHIN = 120.0  # seconds
@@ -75,18 +84,21 @@ def _stop_etcd(decided: RestoreTargets, master: Master) -> Step:
         key=f"stop etcd {master.host}",
         title=f"Stop etcd on {master.host}",
         why="OpenShift's own script waits until every container of etcd has stopped.",
-        action=Action.JOB,
+        action=HostJob(
+            (*layout.sudo, script),
+            directory=layout.at(layout.jobs),
+            watch=watch(decided, master, DISABLE, f"To undo it: {undo}"),
+        ),
         host=master.host,
-        argv=(*layout.sudo, script),
         prechecks=(right_host(decided, master), may_stop(decided, master)),
         already_done=stopped,
-        verify=stopped,
-        verify_timeout=STOPPED_WITHIN,
-        usual_seconds=usual("etcd"),
-        alternatives=WAYS_OUT.format(host=master.host),
-        watch=watch(decided, master, DISABLE, f"To undo it: {undo}"),
+        verify=Goal(
+            stopped,
+            STOPPED_WITHIN,
+            usual_seconds=usual("etcd"),
+            alternatives=WAYS_OUT.format(host=master.host),
+        ),
         cancel=f"The script stops. To undo it: {undo}",
-        directory=layout.at(layout.jobs),
         skippable=False,
         estimate=ESTIMATE["etcd"],
         changes=(manifest_moved(master, "etcd", master.disabled_manifest, earlier=aside),),
@@ -115,9 +127,10 @@ def rollout(decided: RestoreTargets) -> tuple[Step, ...]:
         title="Wait for the etcd redeployment",
         why="The operator begins it by itself; after 5 minutes without progress it is asked to."
         + (f" {off}: not waited for." if off else ""),
-        action=Action.WORK,
-        argv=oc.command("patch", ETCD, operators.redeployment(f"recovery-{decided.stamp}-from-REVISION")),
-        work=_by_itself(decided),
+        action=LocalWork(
+            _by_itself(decided),
+            argv=oc.command("patch", ETCD, operators.redeployment(f"recovery-{decided.stamp}-from-REVISION")),
+        ),
         cancel=CONTINUES,
         estimate=300.0,
         changes=(redeployed("etcd"),),
@@ -126,9 +139,7 @@ def rollout(decided: RestoreTargets) -> tuple[Step, ...]:
         key="stable",
         title="Wait until all operators are stable",
         why=f"Available, not progressing and not degraded for {STABLE:.0f} s; usually within 15 min.",
-        action=Action.WORK,
-        argv=("oc", "adm", "wait-for-stable-cluster"),
-        work=_settled(decided),
+        action=LocalWork(_settled(decided), argv=("oc", "adm", "wait-for-stable-cluster")),
         cancel=CONTINUES,
         estimate=600.0,
         changes=(),
@@ -136,37 +147,33 @@ def rollout(decided: RestoreTargets) -> tuple[Step, ...]:
     return (etcd, members_step(decided), stable)
 
 
-def _by_itself(decided: RestoreTargets) -> Work:
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        seen, steady, end = "", 0, world.now() + ROLLOUT
-        moved = world.now()
-        while True:
-            resource = patiently(report, lambda: world.objects().get(ETCD))
-            rollout = operators.parse_rollout(resource)
-            here = [n for n in rollout.nodes if n.name in expected_of(decided)]
-            voters = joined(decided)(world)
-            there = len(here) == len(expected_of(decided)) and all(n.current == rollout.latest for n in here)
-            steady = steady + 1 if voters.allowed and there else 0
-            if steady >= STEADY:
-                return CheckResult(True, f"{rollout.sentence} {voters.reason}")
-            sentence = f"{rollout.sentence} {voters.reason}"
-            if sentence != seen:
-                seen, moved = sentence, world.now()
-                report.say(sentence)
-            if world.now() - moved > GRACE:
-                if asked(decided, resource):
-                    return CheckResult(False, _stuck(sentence, rollout.latest, resource))
-                report.say(
-                    f"No progress for {GRACE / 60:.0f} minutes: the operator is asked to redeploy etcd."
-                )
-                ask_for(decided, world, report, ETCD)
-                moved = world.now()
-            if world.now() > end:
-                return CheckResult(False, f"The redeployment is not done after an hour. {seen}")
-            if report.cancelled.wait(PAUSE):
-                return CheckResult(False, f"Stopped watching. {seen}")
-
-    return work
+@deferred_work
+def _by_itself(world: StepContext, report: Reporter, decided: RestoreTargets) -> CheckResult:
+    seen, steady, end = "", 0, world.now() + ROLLOUT
+    moved = world.now()
+    while True:
+        resource = patiently(report, lambda: world.objects().get(ETCD))
+        rollout = operators.parse_rollout(resource)
+        here = [n for n in rollout.nodes if n.name in expected_of(decided)]
+        voters = joined(decided)(world)
+        there = len(here) == len(expected_of(decided)) and all(n.current == rollout.latest for n in here)
+        steady = steady + 1 if voters.allowed and there else 0
+        if steady >= STEADY:
+            return CheckResult(True, f"{rollout.sentence} {voters.reason}")
+        sentence = f"{rollout.sentence} {voters.reason}"
+        if sentence != seen:
+            seen, moved = sentence, world.now()
+            report.say(sentence)
+        if world.now() - moved > GRACE:
+            if asked(decided, resource):
+                return CheckResult(False, _stuck(sentence, rollout.latest, resource))
+            report.say(f"No progress for {GRACE / 60:.0f} minutes: the operator is asked to redeploy etcd.")
+            ask_for(decided, world, report, ETCD)
+            moved = world.now()
+        if world.now() > end:
+            return CheckResult(False, f"The redeployment is not done after an hour. {seen}")
+        if report.cancelled.wait(PAUSE):
+            return CheckResult(False, f"Stopped watching. {seen}")
 
 
 def _stuck(sentence: str, latest: int, resource: dict[str, object]) -> str:
@@ -187,27 +194,25 @@ def _condition_text(condition: Condition) -> str:
     return f"{clean(condition.type, 80)}: {clean(condition.message, 300)}."
 
 
-def _settled(decided: RestoreTargets) -> Work:
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        seen, since, end = "", None, world.now() + max(ROLLOUT, API_WITHIN)
-        while True:
-            items = patiently(report, lambda: world.objects().get_list(OPERATORS))
-            unsettled = [u for o in parse_operators(items) if (u := _unsettled(decided, o))]
-            settled = f"All operators are stable; they must stay so for {STABLE:.0f} s."
-            sentence = " ".join(unsettled[:4]) or settled
-            if sentence != seen:
-                seen = sentence
-                report.say(clean(sentence, 600))
-            now = world.now()
-            since = None if unsettled else since or now
-            if since is not None and now - since >= STABLE:
-                return CheckResult(True, f"All operators have been stable for {STABLE:.0f} s.")
-            if now > end:
-                return CheckResult(False, f"Not all operators are stable after an hour. {clean(seen, 600)}")
-            if report.cancelled.wait(PAUSE):
-                return CheckResult(False, f"Stopped watching. {clean(seen, 600)}")
-
-    return work
+@deferred_work
+def _settled(world: StepContext, report: Reporter, decided: RestoreTargets) -> CheckResult:
+    seen, since, end = "", None, world.now() + max(ROLLOUT, API_WITHIN)
+    while True:
+        items = patiently(report, lambda: world.objects().get_list(OPERATORS))
+        unsettled = [u for o in parse_operators(items) if (u := _unsettled(decided, o))]
+        settled = f"All operators are stable; they must stay so for {STABLE:.0f} s."
+        sentence = " ".join(unsettled[:4]) or settled
+        if sentence != seen:
+            seen = sentence
+            report.say(clean(sentence, 600))
+        now = world.now()
+        since = None if unsettled else since or now
+        if since is not None and now - since >= STABLE:
+            return CheckResult(True, f"All operators have been stable for {STABLE:.0f} s.")
+        if now > end:
+            return CheckResult(False, f"Not all operators are stable after an hour. {clean(seen, 600)}")
+        if report.cancelled.wait(PAUSE):
+            return CheckResult(False, f"Stopped watching. {clean(seen, 600)}")
 
 
 def _unsettled(decided: RestoreTargets, operator: OperatorFacts) -> str:

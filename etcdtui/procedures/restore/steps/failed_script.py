@@ -10,7 +10,8 @@ from __future__ import annotations
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift import releases
-from etcdtui.procedures.engine.procedure import Check, Examine, Failure, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import Examine, Failure, StepContext
 from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.host_state import HostState, in_crictl, state_of
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP, UNDO, ended, heard
@@ -42,27 +43,21 @@ def examine(decided: RestoreTargets, script: str = releases.RESTORE) -> Examine:
     return look
 
 
-def left(decided: RestoreTargets) -> Check:
+@deferred
+def left(world: StepContext, decided: RestoreTargets) -> CheckResult:
     """The state after the script was cancelled."""
-
-    def check(world: StepContext) -> CheckResult:
-        told = heard(world.output_of(SCRIPT_STEP))
-        now = _running(decided, state_of(decided, decided.recovery, world))
-        return CheckResult(False, f"{told.sentence} {now} {UNDO}")
-
-    return check
+    told = heard(world.output_of(SCRIPT_STEP))
+    now = _running(decided, state_of(decided, decided.recovery, world))
+    return CheckResult(False, f"{told.sentence} {now} {UNDO}")
 
 
-def started_already(decided: RestoreTargets) -> Check:
+@deferred
+def started_already(world: StepContext, decided: RestoreTargets) -> CheckResult:
     """An earlier attempt has started the restored etcd: the script must not run again."""
-
-    def check(world: StepContext) -> CheckResult:
-        started = heard(world.output_of(SCRIPT_STEP)).restoring
-        if started and restored_starts(decided, state_of(decided, decided.recovery, world)):
-            return CheckResult(True, f"The restored etcd was started on {decided.recovery.host} already.")
-        return CheckResult(False, "The script has not started a restored etcd yet.")
-
-    return check
+    started = heard(world.output_of(SCRIPT_STEP)).restoring
+    if started and restored_starts(decided, state_of(decided, decided.recovery, world)):
+        return CheckResult(True, f"The restored etcd was started on {decided.recovery.host} already.")
+    return CheckResult(False, "The script has not started a restored etcd yet.")
 
 
 def restored_starts(decided: RestoreTargets, state: HostState) -> bool:

@@ -14,11 +14,12 @@ from etcdtui.model.cluster.key_hashes import Sameness
 from etcdtui.model.cluster.platform import OPERATORS
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
+from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
     NEXT_STEPS,
-    Ask,
-    Check,
     Gate,
+    Goal,
+    LocalWork,
     Reporter,
     Step,
     StepContext,
@@ -32,7 +33,7 @@ from etcdtui.procedures.restore.steps.nodes_ready import late_requests
 from etcdtui.procedures.restore.steps.restart_ovn import was_restarted
 from etcdtui.procedures.restore.steps.rollout import expected_of, lacking
 from etcdtui.procedures.restore.steps.stale_watches import past_of, watch_step
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.remote.runner import Runner
 from etcdtui.text import clean, counted, listed
 
@@ -49,19 +50,20 @@ def end_steps(decided: RestoreTargets, *, last: bool = False) -> tuple[Step, ...
             key="whole",
             title="Verify cluster health",
             why="All members with the same keys, no alarm, all their pods ready, no operator progressing.",
-            verify=_last_looks(decided),
-            verify_timeout=WHOLE_WITHIN,
-            usual_seconds=180.0,
+            verify=Goal(
+                _last_looks(decided),
+                WHOLE_WITHIN,
+                usual_seconds=180.0,
+                alternatives="Keep waiting, or skip this with a reason.",
+            ),
             estimate=60.0,
-            alternatives="Keep waiting, or skip this with a reason.",
         ),
         Step(
             key="write",
             title="Write, read and delete a key",
             why="A member that answers may still refuse writes.",
-            action=Action.WORK,
+            action=LocalWork(_write(decided)),
             host=decided.recovery.host,
-            work=_write(decided),
             cancel=f"The key {PREFIX}{decided.stamp} may stay; it does no harm.",
             estimate=5.0,
             changes=(),
@@ -97,36 +99,34 @@ class _Asking:
 # -- cluster health
 
 
-def _last_looks(decided: RestoreTargets) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        view = world.view()
-        health = judge(view)
-        lost = expected_of(decided) - {row.member.name for row in health.members if row.well}
-        # Fewer voters than nodes is accepted: hosts that are off join later, and the report mentions them.
-        if not health.all_well or lost:
-            return CheckResult(False, f"The cluster is not healthy yet: {health.sentence}")
-        asking = _Asking(world, decided)
-        host, access = asking.etcdctl()
-        done = world.runner(host).run(alarm_list_json(access, (decided.recovery.client_url,)), timeout=ASK)
-        if not done.ok:
-            return CheckResult(False, f"The alarms cannot be read: {why_not(done.err())}")
-        alarms = answers.alarm_list(done.out())
-        if alarms:
-            return CheckResult(False, f"There are alarms: {listed([a.kind for a in alarms])}.")
-        unready = unsettled(decided, view)
-        if unready:
-            return CheckResult(False, unready)
-        said = [f"{health.sentence} No alarm."]
-        if len(health.members) > 1:
-            found = compare_hashes(asking)
-            if found.sameness is not Sameness.IDENTICAL:
-                return CheckResult(False, found.sentence)
-            said.append(found.sentence)
-        if decided.api:
-            said.append("All their pods are ready, no operator is progressing.")
-        return CheckResult(True, " ".join(said))
-
-    return check
+@deferred
+def _last_looks(world: StepContext, decided: RestoreTargets) -> CheckResult:
+    view = world.view()
+    health = judge(view)
+    lost = expected_of(decided) - {row.member.name for row in health.members if row.well}
+    # Fewer voters than nodes is accepted: hosts that are off join later, and the report mentions them.
+    if not health.all_well or lost:
+        return CheckResult(False, f"The cluster is not healthy yet: {health.sentence}")
+    asking = _Asking(world, decided)
+    host, access = asking.etcdctl()
+    done = world.runner(host).run(alarm_list_json(access, (decided.recovery.client_url,)), timeout=ASK)
+    if not done.ok:
+        return CheckResult(False, f"The alarms cannot be read: {why_not(done.err())}")
+    alarms = answers.alarm_list(done.out())
+    if alarms:
+        return CheckResult(False, f"There are alarms: {listed([a.kind for a in alarms])}.")
+    unready = unsettled(decided, view)
+    if unready:
+        return CheckResult(False, unready)
+    said = [f"{health.sentence} No alarm."]
+    if len(health.members) > 1:
+        found = compare_hashes(asking)
+        if found.sameness is not Sameness.IDENTICAL:
+            return CheckResult(False, found.sentence)
+        said.append(found.sentence)
+    if decided.api:
+        said.append("All their pods are ready, no operator is progressing.")
+    return CheckResult(True, " ".join(said))
 
 
 def unsettled(decided: RestoreTargets, view: ClusterView) -> str:
@@ -204,35 +204,30 @@ def to_restart(decided: RestoreTargets, world: StepContext) -> dict[str, str]:
     return left | {"your controllers": "everything of your own that watches the API"}
 
 
-def _revision(decided: RestoreTargets, *, last: bool) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        past = past_of(decided, world)
-        if last:  # no step follows: the result comes first
-            health = judge(world.view()).sentence
-            goes_on = f"{decided.cluster} continues with the data of {decided.recovery.host}. {health}"
-            return CheckResult(True, goes_on, {NEXT_STEPS: next_steps(decided)})
-        return CheckResult(True, f"{past.sentence}: {past.because}.")
-
-    return check
+@deferred
+def _revision(world: StepContext, decided: RestoreTargets, *, last: bool) -> CheckResult:
+    past = past_of(decided, world)
+    if last:  # no step follows: the result comes first
+        health = judge(world.view()).sentence
+        goes_on = f"{decided.cluster} continues with the data of {decided.recovery.host}. {health}"
+        return CheckResult(True, goes_on, {NEXT_STEPS: next_steps(decided)})
+    return CheckResult(True, f"{past.sentence}: {past.because}.")
 
 
-def _watchers(decided: RestoreTargets, *, last: bool) -> Ask:
+@deferred
+def _watchers(world: StepContext, decided: RestoreTargets, *, last: bool) -> Gate:
     """``last``: no sentence of the run says later why clients may hold stale objects."""
-
-    def ask(world: StepContext) -> Gate:
-        past = past_of(decided, world)
-        if not past.behind:
-            return Gate()
-        left = to_restart(decided, world)
-        why = (("Why", f"{past.sentence}: {past.because}"),) if last else ()
-        return Gate(
-            GateKind.CONFIRM,
-            prompt="Restart these clients: they may still hold the state from before the restore.",
-            facts=(*((name.capitalize(), how) for name, how in left.items()), *why),
-            action="Done",
-        )
-
-    return ask
+    past = past_of(decided, world)
+    if not past.behind:
+        return Gate()
+    left = to_restart(decided, world)
+    why = (("Why", f"{past.sentence}: {past.because}"),) if last else ()
+    return Gate(
+        GateKind.CONFIRM,
+        prompt="Restart these clients: they may still hold the state from before the restore.",
+        facts=(*((name.capitalize(), how) for name, how in left.items()), *why),
+        action="Done",
+    )
 
 
 def missing(decided: RestoreTargets) -> str:

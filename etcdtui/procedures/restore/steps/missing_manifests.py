@@ -5,10 +5,11 @@ from __future__ import annotations
 
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.procedure import Check, Gate, Step, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext
 from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.host_state import HostState, right_host, state_of
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.shell import script
 from etcdtui.text import listed
 
@@ -24,19 +25,23 @@ def started_step(decided: RestoreTargets) -> Step:
         key="manifests",
         title="Start the other pods",
         why=f"Some releases of the script leave their manifests in {decided.moved_manifests}.",
-        action=Action.COMMAND,
-        host=host,
-        argv=(
-            *(*recovery.layout.sudo, "sh", "-c", _START, "etcdtui-start"),
-            *(decided.moved_manifests, folder, *(f"{pod}-pod.yaml" for pod in pods)),
+        action=HostCommand(
+            (
+                *(*recovery.layout.sudo, "sh", "-c", _START, "etcdtui-start"),
+                *(decided.moved_manifests, folder, *(f"{pod}-pod.yaml" for pod in pods)),
+            )
         ),
+        host=host,
         gate=Gate(GateKind.CONFIRM, prompt="Asked only where a manifest is missing."),
         ask=lambda world: _gate(decided, state_of(decided, recovery, world)),
         prechecks=(right_host(decided, recovery),),
         already_done=started(decided),
-        verify=started(decided),
-        verify_timeout=10.0,
-        alternatives=f"Compare {folder} with {decided.moved_manifests} on {host}, and copy what is missing.",
+        verify=Goal(
+            started(decided),
+            10.0,
+            alternatives=f"Compare {folder} with {decided.moved_manifests} on {host}, "
+            "and copy what is missing.",
+        ),
         estimate=5.0,
         changes=(Change(f"missing manifests were copied back to {folder}", host=host),),
     )
@@ -56,25 +61,22 @@ def unstarted(decided: RestoreTargets, state: HostState) -> list[str]:
     return [pod for pod in decided.pods[1:] if decided.recovery.manifest(pod) not in state.manifests]
 
 
-def started(decided: RestoreTargets) -> Check:
+@deferred
+def started(world: StepContext, decided: RestoreTargets) -> CheckResult:
     """Every manifest is in the folder that the kubelet of the recovery host reads."""
-
-    def check(world: StepContext) -> CheckResult:
-        state = state_of(decided, decided.recovery, world)
-        missing, host = unstarted(decided, state), decided.recovery.host
-        if not missing:
-            return CheckResult(True, f"The manifests of {listed(decided.pods[1:])} are there on {host}.")
-        gone = [pod for pod in missing if decided.stopped_manifest(pod) not in state.aside]
-        if gone:
-            return CheckResult(
-                False,
-                f"On {host} there is no manifest of {listed(gone)}, and none in {decided.moved_manifests} "
-                "either.",
-            )
-        have, lies = ("has", "its lies") if len(missing) == 1 else ("have", "theirs lie")
+    state = state_of(decided, decided.recovery, world)
+    missing, host = unstarted(decided, state), decided.recovery.host
+    if not missing:
+        return CheckResult(True, f"The manifests of {listed(decided.pods[1:])} are there on {host}.")
+    gone = [pod for pod in missing if decided.stopped_manifest(pod) not in state.aside]
+    if gone:
         return CheckResult(
             False,
-            f"On {host} {listed(missing)} {have} no manifest; {lies} in {decided.moved_manifests}.",
+            f"On {host} there is no manifest of {listed(gone)}, and none in {decided.moved_manifests} "
+            "either.",
         )
-
-    return check
+    have, lies = ("has", "its lies") if len(missing) == 1 else ("have", "theirs lie")
+    return CheckResult(
+        False,
+        f"On {host} {listed(missing)} {have} no manifest; {lies} in {decided.moved_manifests}.",
+    )

@@ -8,10 +8,18 @@ from collections.abc import Iterable
 from etcdtui.errors import Unreachable
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.procedure import Check, ProgressFiles, Step, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import (
+    Check,
+    Goal,
+    HostCommand,
+    HostJob,
+    ProgressFiles,
+    Step,
+    StepContext,
+)
 from etcdtui.procedures.host_query import unknown
 from etcdtui.procedures.restore.decision import Master
-from etcdtui.procedures.states import Action
 from etcdtui.shell import script
 
 ASK = 20.0  # seconds for one request to a host
@@ -48,20 +56,18 @@ def put_back(
     """Move the first existing one of ``candidates`` to ``target``. ``large``: it may take
     minutes, so it runs as a background job."""
     whole, part = exists_whole(master, target), part_of(target)
+    argv = (*master.layout.sudo, "sh", "-c", _PUT_BACK, "etcdtui-put-back", target, *candidates)
+    job = HostJob(argv, master.layout.at(master.layout.jobs), ProgressFiles(f"{part}/snap", "db"))
     return Step(
         key=key,
         title=title,
         why=why,
-        action=Action.JOB if large else Action.COMMAND,
+        action=job if large else HostCommand(argv),
         host=master.host,
-        argv=(*master.layout.sudo, "sh", "-c", _PUT_BACK, "etcdtui-put-back", target, *candidates),
         prechecks=before,
         already_done=whole,
-        verify=whole,
-        verify_timeout=10.0 if large else 30.0,
-        measure=ProgressFiles(f"{part}/snap", "db") if large else None,
+        verify=Goal(whole, 10.0 if large else 30.0),
         cancel="What was moved back stays there; the rest can be moved back later.",
-        directory=master.layout.at(master.layout.jobs),
         skippable=False,
         estimate=10.0 if large else 5.0,
         changes=(Change(f"{target} was put back", host=master.host),),
@@ -76,12 +82,13 @@ def return_file(master: Master, path: str, places: tuple[str, ...], newer: str, 
         key=f"file {path} {master.host}",
         title=f"Put back {posixpath.basename(path)} on {master.host}",
         why="The restore moved it away.",
-        action=Action.COMMAND,
+        action=HostCommand(
+            (*master.layout.sudo, "sh", "-c", _RETURN, "etcdtui-return", path, newer, *places)
+        ),
         host=master.host,
-        argv=(*master.layout.sudo, "sh", "-c", _RETURN, "etcdtui-return", path, newer, *places),
         prechecks=before,
         already_done=returned,
-        verify=returned,
+        verify=Goal(returned),
         skippable=False,
         changes=(Change(f"{path} was put back", host=master.host),),
         estimate=5.0,
@@ -89,31 +96,25 @@ def return_file(master: Master, path: str, places: tuple[str, ...], newer: str, 
     )
 
 
-def exists_whole(master: Master, path: str) -> Check:
+@deferred
+def exists_whole(world: StepContext, master: Master, path: str) -> CheckResult:
     """The path exists and is complete."""
-
-    def check(world: StepContext) -> CheckResult:
-        word = _look_at(master, path, world)
-        if not word:
-            return _unknown(master, path)
-        return CheckResult(word == "whole", f"{path} {_SAID[word]} on {master.host}.")
-
-    return check
+    word = _look_at(master, path, world)
+    if not word:
+        return _unknown(master, path)
+    return CheckResult(word == "whole", f"{path} {_SAID[word]} on {master.host}.")
 
 
-def _none_left(master: Master, path: str, places: tuple[str, ...]) -> Check:
+@deferred
+def _none_left(world: StepContext, master: Master, path: str, places: tuple[str, ...]) -> CheckResult:
     """Nothing is at ``places`` any more that has to return to ``path``."""
-
-    def check(world: StepContext) -> CheckResult:
-        for place in places:
-            word = _look_at(master, place, world)
-            if not word:
-                return _unknown(master, place)
-            if word != "none":
-                return CheckResult(False, f"{path} is still moved to {place} on {master.host}.")
-        return CheckResult(True, f"{path} on {master.host} is as it was before the restore.")
-
-    return check
+    for place in places:
+        word = _look_at(master, place, world)
+        if not word:
+            return _unknown(master, place)
+        if word != "none":
+            return CheckResult(False, f"{path} is still moved to {place} on {master.host}.")
+    return CheckResult(True, f"{path} on {master.host} is as it was before the restore.")
 
 
 def _look_at(master: Master, path: str, world: StepContext) -> str:

@@ -7,8 +7,9 @@ from dataclasses import replace
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift.api_objects import NODES, parse_nodes
 from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.history import StepHistory
-from etcdtui.procedures.engine.procedure import Check, Gate, Step, StepContext
+from etcdtui.procedures.engine.procedure import Check, Gate, Goal, Step, StepContext
 from etcdtui.procedures.node_csrs.approve import Approving, Until
 from etcdtui.procedures.node_csrs.plan import approving
 from etcdtui.procedures.restore.decision import RestoreTargets
@@ -44,11 +45,13 @@ def node_steps(decided: RestoreTargets) -> tuple[Step, ...]:
             key="asking",
             title="Wait for the control plane nodes",
             why="A kubelet may need a new certificate after the restore.",
-            verify=_ready_or_asking(decided, requests),
-            verify_timeout=READY_WITHIN,
-            usual_seconds=USUAL,
+            verify=Goal(
+                _ready_or_asking(decided, requests),
+                READY_WITHIN,
+                usual_seconds=USUAL,
+                alternatives=f"Keep waiting, or skip this and look with oc. {_NOT_READY}",
+            ),
             estimate=60.0,
-            alternatives=f"Keep waiting, or skip this and look with oc. {_NOT_READY}",
         ),
         _approved(requests.step("approve client", "Approve client certificates of nodes", _WHY)),
         _approved(
@@ -104,15 +107,13 @@ def _ready_or_asking(decided: RestoreTargets, requests: Approving) -> Check:
     return check
 
 
-def _ready(decided: RestoreTargets, requests: Approving) -> Check:
-    def check(world: StepContext) -> CheckResult:
-        away = _away(decided, world)
-        pending = _pending(world, requests)
-        if away:
-            return CheckResult(False, f"Not Ready: {listed(away)}.{pending}")
-        names = sorted(m.node for m in (decided.recovery, *decided.reached))
-        return CheckResult(
-            True, f"{listed(names)} {'are' if len(names) > 1 else 'is'} Ready.{pending or ' None asks.'}"
-        )
-
-    return check
+@deferred
+def _ready(world: StepContext, decided: RestoreTargets, requests: Approving) -> CheckResult:
+    away = _away(decided, world)
+    pending = _pending(world, requests)
+    if away:
+        return CheckResult(False, f"Not Ready: {listed(away)}.{pending}")
+    names = sorted(m.node for m in (decided.recovery, *decided.reached))
+    return CheckResult(
+        True, f"{listed(names)} {'are' if len(names) > 1 else 'is'} Ready.{pending or ' None asks.'}"
+    )

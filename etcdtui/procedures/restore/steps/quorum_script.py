@@ -7,7 +7,8 @@ import shlex
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift import releases
-from etcdtui.procedures.engine.procedure import Check, Gate, Step, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import Gate, Goal, HostJob, Step, StepContext
 from etcdtui.procedures.restore.decision import QuorumDecision
 from etcdtui.procedures.restore.host_state import all_stopped, right_host, silent, state_of
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP
@@ -22,7 +23,7 @@ from etcdtui.procedures.restore.steps.script_changes import (
     script_changes,
     script_estimate,
 )
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcd_data import read_position
 from etcdtui.text import grouped
 
@@ -37,9 +38,14 @@ def _run(decided: QuorumDecision) -> Step:
         key=SCRIPT_STEP,
         title=f"Restore the quorum on {host}",
         why="OpenShift's own script starts etcd with the data of this host, as its only member.",
-        action=Action.JOB,
+        action=HostJob(
+            (*recovery.layout.sudo, decided.script),
+            directory=recovery.layout.at(recovery.layout.jobs),
+            examine=examine(decided, releases.QUORUM_RESTORE),
+            watch=watch(decided, script=releases.QUORUM_RESTORE),
+            after_cancel=left(decided),
+        ),
         host=host,
-        argv=(*recovery.layout.sudo, decided.script),
         gate=Gate(
             GateKind.PHRASE,
             decided.phrase,
@@ -58,14 +64,9 @@ def _run(decided: QuorumDecision) -> Step:
             safety_copy_matches(decided),
             _has_data(decided),
         ),
-        verify=ran_through(decided, releases.QUORUM_RESTORE),
-        verify_timeout=1.0,
+        verify=Goal(ran_through(decided, releases.QUORUM_RESTORE), 1.0),
         already_done=started_already(decided),
         cancel=HALFWAY,
-        after_cancel=left(decided),
-        examine=examine(decided, releases.QUORUM_RESTORE),
-        watch=watch(decided, script=releases.QUORUM_RESTORE),
-        directory=recovery.layout.at(recovery.layout.jobs),
         skippable=False,
         estimate=script_estimate(decided),
         changes=script_changes(decided),
@@ -73,28 +74,25 @@ def _run(decided: QuorumDecision) -> Step:
     )
 
 
-def _has_data(decided: QuorumDecision) -> Check:
+@deferred
+def _has_data(world: StepContext, decided: QuorumDecision) -> CheckResult:
     """The data folder exists and is readable: without it the pod would start an empty cluster."""
-
-    def check(world: StepContext) -> CheckResult:
-        recovery = decided.recovery
-        if not state_of(decided, recovery, world).data:
-            return CheckResult(False, f"{recovery.host} has no {recovery.data}: etcd would start empty.")
-        runner, sudo = world.runner(recovery.host), recovery.layout.sudo
-        try:
-            found = read_position(runner, sudo, recovery.layout.at(recovery.layout.data)).position
-        except EtcdTuiError as exc:
-            return CheckResult(False, f"The data of {recovery.host} cannot be read: {exc.message}")
-        at = grouped(found.revision)
-        if found.revision < decided.revision:
-            return CheckResult(
-                False,
-                f"The data of {recovery.host} is at revision {at}, and was at "
-                f"{grouped(decided.revision)}: it is not the same.",
-            )
-        return CheckResult(True, f"The data of {recovery.host} is at revision {at}.")
-
-    return check
+    recovery = decided.recovery
+    if not state_of(decided, recovery, world).data:
+        return CheckResult(False, f"{recovery.host} has no {recovery.data}: etcd would start empty.")
+    runner, sudo = world.runner(recovery.host), recovery.layout.sudo
+    try:
+        found = read_position(runner, sudo, recovery.layout.at(recovery.layout.data)).position
+    except EtcdTuiError as exc:
+        return CheckResult(False, f"The data of {recovery.host} cannot be read: {exc.message}")
+    at = grouped(found.revision)
+    if found.revision < decided.revision:
+        return CheckResult(
+            False,
+            f"The data of {recovery.host} is at revision {at}, and was at "
+            f"{grouped(decided.revision)}: it is not the same.",
+        )
+    return CheckResult(True, f"The data of {recovery.host} is at revision {at}.")
 
 
 def _etcd(decided: QuorumDecision) -> Step:
@@ -123,8 +121,7 @@ def _etcd(decided: QuorumDecision) -> Step:
         title=f"Wait for etcd on {host}",
         why="It must be the only member and hold all its data.",
         host=host,
-        verify=check,
-        verify_timeout=ETCD_WITHIN,
+        verify=Goal(check, ETCD_WITHIN),
         skippable=False,
         estimate=60.0,
     )

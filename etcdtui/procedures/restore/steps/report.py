@@ -14,14 +14,14 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup.choose_host import RESERVE
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.procedure import NEXT_STEPS, Reporter, Step, StepContext, Work
+from etcdtui.procedures.engine.deferred import deferred_work
+from etcdtui.procedures.engine.procedure import NEXT_STEPS, LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.journal import report_files
 from etcdtui.procedures.replace import backup_steps
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps.final_checks import next_steps, what_is_left
 from etcdtui.procedures.restore.steps.run_script import READ_RATE, UPLOAD_RATE
 from etcdtui.procedures.restore.steps.stale_watches import lost_by_now, past_of
-from etcdtui.procedures.states import Action
 from etcdtui.text import clean, grouped, listed
 
 OWNERS = (
@@ -80,34 +80,29 @@ def _report(decided: RestoreDecision) -> Step:
         key="report",
         title="Write the report",
         why="What was restored, what is lost, what application owners must check.",
-        action=Action.WORK,
-        work=_told(decided),
+        action=LocalWork(_told(decided)),
         skippable=False,
         estimate=5.0,
         changes=(),
     )
 
 
-def _told(decided: RestoreDecision) -> Work:
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        view = world.view()
-        lines = list(_lines(decided, view, world))
-        for line in lines:
-            report.say(line)
-        try:
-            folder = state_directory() / "reports"
-            path = report_files.keep(
-                folder, f"restore-{decided.cluster}", "\n".join(lines) + "\n", world.now()
-            )
-            kept = f"The report is {path}."
-        except EtcdTuiError as exc:
-            kept = f"The report could not be kept: {exc.message}"
-        owners = f"Have application owners check what was written after the backup. {kept}"
-        *first, last = next_steps(decided)
-        said = f"{decided.cluster} is restored to {decided.backup.when}. {judge(view).sentence}"
-        return CheckResult(True, said, {NEXT_STEPS: [*first, owners, last]})
-
-    return work
+@deferred_work
+def _told(world: StepContext, report: Reporter, decided: RestoreDecision) -> CheckResult:
+    view = world.view()
+    lines = list(_lines(decided, view, world))
+    for line in lines:
+        report.say(line)
+    try:
+        folder = state_directory() / "reports"
+        path = report_files.keep(folder, f"restore-{decided.cluster}", "\n".join(lines) + "\n", world.now())
+        kept = f"The report is {path}."
+    except EtcdTuiError as exc:
+        kept = f"The report could not be kept: {exc.message}"
+    owners = f"Have application owners check what was written after the backup. {kept}"
+    *first, last = next_steps(decided)
+    said = f"{decided.cluster} is restored to {decided.backup.when}. {judge(view).sentence}"
+    return CheckResult(True, said, {NEXT_STEPS: [*first, owners, last]})
 
 
 def _clock(at: float) -> str:

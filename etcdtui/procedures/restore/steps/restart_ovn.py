@@ -16,12 +16,22 @@ from etcdtui.openshift import ovn
 from etcdtui.openshift.api_objects import NODES, parse_nodes
 from etcdtui.openshift.releases import Ovn
 from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.patience import patiently
-from etcdtui.procedures.engine.procedure import Check, Gate, Reporter, Step, StepContext, Work
+from etcdtui.procedures.engine.procedure import (
+    Gate,
+    Goal,
+    LocalWork,
+    ManualTask,
+    Reporter,
+    Step,
+    StepContext,
+    Work,
+)
 from etcdtui.procedures.restore.decision import Master, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.steps.check_etcd import ASK, access_of
 from etcdtui.procedures.restore.steps.rollout import expected_of
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.text import clean, listed
 
 RESET = 120.0  # seconds for the services of one node to restart
@@ -54,8 +64,10 @@ def _control(decided: RestoreDecision) -> Step:
         key="ovn",
         title="Restart the OVN-Kubernetes control plane",
         why=f"OpenShift {decided.ovn} needs this after every restore.",
-        action=Action.WORK,
-        argv=("oc", "-n", ovn.NAMESPACE, "delete", "pod", "-l", f"app={ovn.CONTROL}"),
+        action=LocalWork(
+            lambda world, report: _replaced(world, report, ovn.CONTROL, expected_of(decided)),
+            argv=("oc", "-n", ovn.NAMESPACE, "delete", "pod", "-l", f"app={ovn.CONTROL}"),
+        ),
         gate=Gate(
             GateKind.CONFIRM,
             prompt=f"Restart the {ovn.CONTROL} pods? OpenShift needs it after a restore.",
@@ -63,7 +75,6 @@ def _control(decided: RestoreDecision) -> Step:
             action="Restart",
         ),
         already_done=other_network(decided),
-        work=lambda world, report: _replaced(world, report, ovn.CONTROL, expected_of(decided)),
         cancel="New pods start all the same.",
         estimate=60.0,
         changes=(Change(RESTARTED),),
@@ -76,9 +87,8 @@ def _node(decided: RestoreDecision, master: Master) -> Step:
         key=f"ovn {host}",
         title=f"Restart OVN-Kubernetes on {host}",
         why=_WHY,
-        action=Action.WORK,
+        action=LocalWork(_restart(master), argv=ovn.reset(master.layout)),
         host=host,
-        argv=ovn.reset(master.layout),
         gate=Gate(
             GateKind.CONFIRM,
             prompt=f"Restart OVN-Kubernetes on {host}? Its pods lose the network for about a minute.",
@@ -86,8 +96,6 @@ def _node(decided: RestoreDecision, master: Master) -> Step:
             action="Restart",
         ),
         already_done=other_network(decided),
-        work=_restart(master),
-        alternatives=f"Try again, look at its pods (oc -n {ovn.NAMESPACE} get pods -o wide), or skip this.",
         estimate=60.0,
         changes=(Change(RESTARTED, host=host),),
     )
@@ -145,49 +153,41 @@ def _workers(decided: RestoreDecision) -> Step:
         key="ovn workers",
         title="Restart OVN-Kubernetes on worker nodes",
         why="etcdtui has no SSH to these nodes: run the command where oc and ssh reach them.",
-        action=Action.HUMAN,
-        argv=("sh", "-c", ovn.by_hand(ovn.OTHERS)),
+        action=ManualTask(argv=("sh", "-c", ovn.by_hand(ovn.OTHERS))),
         already_done=restarted(decided),
-        verify=restarted(decided),
-        verify_timeout=READY_WITHIN,
+        verify=Goal(restarted(decided), READY_WITHIN),
     )
 
 
-def restarted(decided: RestoreDecision) -> Check:
+@deferred
+def restarted(world: StepContext, decided: RestoreDecision) -> CheckResult:
     """Every worker node has a pod created after the restore. In the restored cluster, the
     earlier pods are older than the backup."""
-
-    def check(world: StepContext) -> CheckResult:
-        other = other_network(decided)(world)
-        if other.allowed:
-            return other
-        items = world.objects().get_list(NODES)
-        masters = {node.name for node in parse_nodes(items)}
-        workers = {str((item.get("metadata") or {}).get("name")) for item in items} - masters
-        pods = ovn.parse_pods(world.objects().get_list(ovn.PODS), ovn.NODE)
-        new = {pod.node for pod in pods if pod.ready and pod.created > decided.backup.taken}
-        left = sorted(workers - new)
-        if left:
-            return CheckResult(False, f"OVN-Kubernetes was not restarted yet on {clean(listed(left), 300)}.")
-        said = "Its pod is new on every other node." if workers else "There is no other node."
-        return CheckResult(True, said, {"restarted": True})
-
-    return check
+    other = other_network(decided)(world)
+    if other.allowed:
+        return other
+    items = world.objects().get_list(NODES)
+    masters = {node.name for node in parse_nodes(items)}
+    workers = {str((item.get("metadata") or {}).get("name")) for item in items} - masters
+    pods = ovn.parse_pods(world.objects().get_list(ovn.PODS), ovn.NODE)
+    new = {pod.node for pod in pods if pod.ready and pod.created > decided.backup.taken}
+    left = sorted(workers - new)
+    if left:
+        return CheckResult(False, f"OVN-Kubernetes was not restarted yet on {clean(listed(left), 300)}.")
+    said = "Its pod is new on every other node." if workers else "There is no other node."
+    return CheckResult(True, said, {"restarted": True})
 
 
-def other_network(decided: RestoreDecision) -> Check:
+@deferred
+def other_network(world: StepContext, decided: RestoreDecision) -> CheckResult:
     """The restored cluster has a network other than OVN-Kubernetes."""
-
-    def check(world: StepContext) -> CheckResult:
-        try:
-            network = _network(decided, world)
-        except EtcdTuiError as exc:
-            return CheckResult(False, f"Which network the cluster has is not known: {exc.message}")
-        if network and network != ovn.OVN:
-            return CheckResult(True, f"The network is {clean(network, 60)}: nothing has to be restarted.")
-        return CheckResult(False, f"The network is {network or 'not known'}.")
-
-    return check
+    try:
+        network = _network(decided, world)
+    except EtcdTuiError as exc:
+        return CheckResult(False, f"Which network the cluster has is not known: {exc.message}")
+    if network and network != ovn.OVN:
+        return CheckResult(True, f"The network is {clean(network, 60)}: nothing has to be restarted.")
+    return CheckResult(False, f"The network is {network or 'not known'}.")
 
 
 def _network(decided: RestoreDecision, world: StepContext) -> str:
@@ -216,7 +216,7 @@ def _by_hand(decided: RestoreDecision) -> Step:
         key="ovn by hand",
         title="Restart OVN-Kubernetes",
         why=why,
-        argv=argv,
+        action=ManualTask(argv=argv),
         already_done=other_network(decided),
         gate=Gate(GateKind.CONFIRM, prompt="Is OVN-Kubernetes restarted on every node?"),
         prechecks=(lambda world: CheckResult(True, "You confirmed it.", {"restarted": True}),),

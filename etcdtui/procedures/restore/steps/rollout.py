@@ -14,11 +14,20 @@ from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift import oc_command as oc
 from etcdtui.openshift import operators
 from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.patience import patiently
-from etcdtui.procedures.engine.procedure import Check, Gate, Reporter, Step, StepContext, Work
+from etcdtui.procedures.engine.procedure import (
+    Check,
+    Gate,
+    Goal,
+    LocalWork,
+    Reporter,
+    Step,
+    StepContext,
+)
 from etcdtui.procedures.replace.operator_steps import guard_off, guard_on
 from etcdtui.procedures.restore.decision import OTHERS, RestoreTargets
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.text import age, listed
 
 JOINED_WITHIN = 900.0  # seconds
@@ -49,13 +58,15 @@ def members_step(decided: RestoreTargets) -> Step:
         key="members",
         title=title,
         why=why,
-        verify=joined(decided),
-        verify_timeout=JOINED_WITHIN,
-        usual_seconds=300.0,
+        verify=Goal(
+            joined(decided),
+            JOINED_WITHIN,
+            usual_seconds=300.0,
+            alternatives="Keep waiting, or read the operator's log (oc logs -n openshift-etcd-operator "
+            "deploy/etcd-operator). On a host where etcd does not start, its data folder must have no member "
+            "in it.",
+        ),
         estimate=120.0 * (1 + len(decided.reached)),
-        alternatives="Keep waiting, or read the operator's log (oc logs -n openshift-etcd-operator "
-        "deploy/etcd-operator). On a host where etcd does not start, its data folder must have no member "
-        "in it.",
     )
 
 
@@ -81,9 +92,7 @@ def _rollout(decided: RestoreTargets, name: str) -> Step:
         key=f"redeploy {name}",
         title=f"Redeploy {name}",
         why="Its pods on the other hosts are gone, or older than the restore.",
-        action=Action.WORK,
-        argv=oc.command("patch", path, shown),
-        work=_redeploy(decided, path),
+        action=LocalWork(_redeploy(decided, path), argv=oc.command("patch", path, shown)),
         cancel=CONTINUES,
         estimate=300.0 if name == "etcd" else 240.0 * (1 + len(decided.reached)),
         changes=(redeployed(name),),
@@ -94,12 +103,10 @@ def redeployed(name: str) -> Change:
     return Change(f"{name} was told to redeploy, and continues by itself")
 
 
-def _redeploy(decided: RestoreTargets, path: str) -> Work:
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        before = ask_for(decided, world, report, path)
-        return _watched(world, report, path, before, expected_of(decided))
-
-    return work
+@deferred_work
+def _redeploy(world: StepContext, report: Reporter, decided: RestoreTargets, path: str) -> CheckResult:
+    before = ask_for(decided, world, report, path)
+    return _watched(world, report, path, before, expected_of(decided))
 
 
 def asked(decided: RestoreTargets, resource: Mapping[str, Any]) -> bool:

@@ -16,8 +16,18 @@ from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.backup.copy_to_host import copy_to_host
 from etcdtui.procedures.backup.manifests import correct
 from etcdtui.procedures.engine.changes import Change, Changed
+from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.history import StepHistory
-from etcdtui.procedures.engine.procedure import Check, Gate, ProgressFiles, Reporter, Step, StepContext, Work
+from etcdtui.procedures.engine.procedure import (
+    Gate,
+    Goal,
+    HostJob,
+    LocalWork,
+    ProgressFiles,
+    Reporter,
+    Step,
+    StepContext,
+)
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.host_state import all_stopped, pod_stopped, right_host, silent, state_of
 from etcdtui.procedures.restore.revision_bump import command
@@ -33,7 +43,7 @@ from etcdtui.procedures.restore.steps.script_changes import (
 )
 from etcdtui.procedures.restore.steps.stale_watches import lost_by_now
 from etcdtui.procedures.restore.steps.stop_hosts import may_stop, stop_pod
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.remote.download import Source, fetch, host_digest
 from etcdtui.remote.etcd_data import read_position
 from etcdtui.shell import script
@@ -59,8 +69,7 @@ def copy_to_host_steps(decided: RestoreDecision) -> tuple[Step, ...]:
             key="prove",
             title="Verify the backup again",
             why="Its files may have changed since they were verified last.",
-            action=Action.WORK,
-            work=_prove(decided),
+            action=LocalWork(_prove(decided)),
             skippable=False,
             estimate=5.0 + upload + decided.size / READ_RATE,
             changes=(),
@@ -69,10 +78,9 @@ def copy_to_host_steps(decided: RestoreDecision) -> tuple[Step, ...]:
             key="deliver",
             title=f"Copy the backup to {host}",
             why="The script restores from a folder that holds these two files alone.",
-            action=Action.WORK,
+            action=LocalWork(_deliver(decided)),
             host=host,
             prechecks=(right_host(decided, recovery),),
-            work=_deliver(decided),
             cancel=f"What was copied stays in {decided.folder} on {host}.",
             skippable=False,
             estimate=5.0 + upload,
@@ -101,17 +109,17 @@ def safe_steps(decided: RestoreTargets) -> tuple[Step, ...]:
             key="safe",
             title=f"Copy the data of {host}",
             why=f"If the restore fails, this copy is put back ({size(decided.data_size)}).",
-            action=Action.JOB,
+            action=HostJob(
+                (*recovery.layout.sudo, *words),
+                directory=recovery.layout.at(recovery.layout.jobs),
+                measure=ProgressFiles(safe, "member.part"),
+                expected=decided.data_size or None,
+            ),
             host=host,
-            argv=(*recovery.layout.sudo, *words),
             prechecks=(right_host(decided, recovery), pod_stopped(decided, recovery, "etcd")),
             already_done=safety_copy_matches(decided),
-            verify=safety_copy_matches(decided),
-            verify_timeout=10.0,
-            measure=ProgressFiles(safe, "member.part"),
-            expected=decided.data_size or None,
+            verify=Goal(safety_copy_matches(decided), 10.0),
             cancel=f"The copy stops; {data} stays as it is.",
-            directory=recovery.layout.at(recovery.layout.jobs),
             skippable=False,
             estimate=5.0 + decided.data_size / COPY_RATE,
             changes=(Change(f"a copy of its data is in {safe}", host=host),),
@@ -129,9 +137,14 @@ def run_steps(decided: RestoreDecision) -> tuple[Step, ...]:
             key=SCRIPT_STEP,
             title=f"Restore etcd on {host}",
             why="OpenShift's own script starts etcd from the backup, as its only member.",
-            action=Action.JOB,
+            action=HostJob(
+                command(decided),
+                directory=recovery.layout.at(recovery.layout.jobs),
+                examine=examine(decided),
+                watch=watch(decided),
+                after_cancel=left(decided),
+            ),
             host=host,
-            argv=command(decided),
             gate=_gate(decided, decided.lost),
             ask=lambda world: _gate(decided, lost_by_now(decided, world)),
             prechecks=(
@@ -143,12 +156,7 @@ def run_steps(decided: RestoreDecision) -> tuple[Step, ...]:
             ),
             already_done=started_already(decided),
             cancel=HALFWAY,
-            verify=ran_through(decided, "cluster-restore.sh"),
-            verify_timeout=1.0,
-            after_cancel=left(decided),
-            examine=examine(decided),
-            watch=watch(decided),
-            directory=recovery.layout.at(recovery.layout.jobs),
+            verify=Goal(ran_through(decided, "cluster-restore.sh"), 1.0),
             skippable=False,
             estimate=script_estimate(decided),
             changes=script_changes(decided),
@@ -181,76 +189,67 @@ def _local(decided: RestoreDecision, world: StepContext) -> Path:
     return world.backup_locations.folder / backup.home if backup.host else Path(backup.directory)
 
 
-def _prove(decided: RestoreDecision) -> Work:
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        backup, folder = decided.backup, _local(decided, world)
-        if backup.host:
-            fetch(
-                world.runner(backup.host),
-                [Source(f"{backup.directory}/{f.name}", f.size, f.sha256) for f in backup.files],
-                folder,
-                sudo=world.layout_of(backup.host).sudo,
-                progress=report.moved,
-                cancelled=report.cancelled,
-            )
-        proof = prove(
-            folder / backup.snapshot.name,
-            progress=lambda done, total: report.moved(Moved(f"the proof of {backup.stamp}", done, total)),
-            cancelled=report.cancelled.is_set,
+@deferred_work
+def _prove(world: StepContext, report: Reporter, decided: RestoreDecision) -> CheckResult:
+    backup, folder = decided.backup, _local(decided, world)
+    if backup.host:
+        fetch(
+            world.runner(backup.host),
+            [Source(f"{backup.directory}/{f.name}", f.size, f.sha256) for f in backup.files],
+            folder,
+            sudo=world.layout_of(backup.host).sudo,
+            progress=report.moved,
+            cancelled=report.cancelled,
         )
-        resources = prove_resources(folder / backup.resources.name, cancelled=report.cancelled.is_set)
-        for check in (*proof.checks, *resources.checks):
-            report.say(f"{check.name}: {check.sentence}")
-        if not proof.good:
-            return CheckResult(False, f"{proof.verdict} It is not restored.")
-        if not resources.good:
-            return CheckResult(False, f"{resources.verdict} It is not restored.")
-        told = (backup.snapshot.sha256, backup.resources.sha256)
-        if (proof.sha256, resources.sha256) != told:
-            return CheckResult(
-                False, f"The files in {folder} are not the ones of the manifest: another SHA-256."
-            )
-        whose = same_cluster(proof, (), world.view().openshift)
-        if whose.same is False:
-            correct(folder / backup.snapshot.name, proof)  # so that no other plan uses it
-            return CheckResult(False, f"{backup.snapshot.name} is not restored. {whose.sentence}")
-        return CheckResult(True, f"{proof.verdict} {resources.verdict}")
-
-    return work
-
-
-def _deliver(decided: RestoreDecision) -> Work:
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        backup, recovery = decided.backup, decided.recovery
-        runner, sudo, folder = world.runner(recovery.host), recovery.layout.sudo, _local(decided, world)
-        for file in backup.files if backup.host == recovery.host else ():
-            words = ("sh", "-c", _COPY, "etcdtui-copy", f"{backup.directory}/{file.name}", decided.folder)
-            runner.run((*sudo, *words), timeout=COPY)
-        copy_to_host(runner, sudo, backup.files, folder, decided.folder, report)
-        return exactly_the_pair(decided)(world)
-
-    return work
+    proof = prove(
+        folder / backup.snapshot.name,
+        progress=lambda done, total: report.moved(Moved(f"the proof of {backup.stamp}", done, total)),
+        cancelled=report.cancelled.is_set,
+    )
+    resources = prove_resources(folder / backup.resources.name, cancelled=report.cancelled.is_set)
+    for check in (*proof.checks, *resources.checks):
+        report.say(f"{check.name}: {check.sentence}")
+    if not proof.good:
+        return CheckResult(False, f"{proof.verdict} It is not restored.")
+    if not resources.good:
+        return CheckResult(False, f"{resources.verdict} It is not restored.")
+    told = (backup.snapshot.sha256, backup.resources.sha256)
+    if (proof.sha256, resources.sha256) != told:
+        return CheckResult(False, f"The files in {folder} are not the ones of the manifest: another SHA-256.")
+    whose = same_cluster(proof, (), world.view().openshift)
+    if whose.same is False:
+        correct(folder / backup.snapshot.name, proof)  # so that no other plan uses it
+        return CheckResult(False, f"{backup.snapshot.name} is not restored. {whose.sentence}")
+    return CheckResult(True, f"{proof.verdict} {resources.verdict}")
 
 
-def exactly_the_pair(decided: RestoreDecision) -> Check:
+@deferred_work
+def _deliver(world: StepContext, report: Reporter, decided: RestoreDecision) -> CheckResult:
+    backup, recovery = decided.backup, decided.recovery
+    runner, sudo, folder = world.runner(recovery.host), recovery.layout.sudo, _local(decided, world)
+    for file in backup.files if backup.host == recovery.host else ():
+        words = ("sh", "-c", _COPY, "etcdtui-copy", f"{backup.directory}/{file.name}", decided.folder)
+        runner.run((*sudo, *words), timeout=COPY)
+    copy_to_host(runner, sudo, backup.files, folder, decided.folder, report)
+    return exactly_the_pair(decided)(world)
+
+
+@deferred
+def exactly_the_pair(world: StepContext, decided: RestoreDecision) -> CheckResult:
     """The folder on the recovery host contains the two verified files, unchanged, and nothing else."""
-
-    def check(world: StepContext) -> CheckResult:
-        recovery, host = decided.recovery, decided.recovery.host
-        runner, sudo = world.runner(host), recovery.layout.sudo
-        done = runner.run((*sudo, "sh", "-c", _LIST, "etcdtui-list", decided.folder), timeout=ASK)
-        there = set(done.out().splitlines())
-        wanted = {file.name for file in decided.backup.files}
-        if not done.ok or there != wanted:
-            return CheckResult(
-                False, f"{decided.folder} on {host} must hold exactly the two files of the backup."
-            )
-        for file in decided.backup.files:
-            if host_digest(runner, sudo, f"{decided.folder}/{file.name}") != file.sha256:
-                return CheckResult(False, f"{decided.folder}/{file.name} on {host} is not the verified file.")
-        return CheckResult(True, f"The verified backup is in {decided.folder} on {host}.")
-
-    return check
+    recovery, host = decided.recovery, decided.recovery.host
+    runner, sudo = world.runner(host), recovery.layout.sudo
+    done = runner.run((*sudo, "sh", "-c", _LIST, "etcdtui-list", decided.folder), timeout=ASK)
+    there = set(done.out().splitlines())
+    wanted = {file.name for file in decided.backup.files}
+    if not done.ok or there != wanted:
+        return CheckResult(
+            False, f"{decided.folder} on {host} must hold exactly the two files of the backup."
+        )
+    for file in decided.backup.files:
+        if host_digest(runner, sudo, f"{decided.folder}/{file.name}") != file.sha256:
+            return CheckResult(False, f"{decided.folder}/{file.name} on {host} is not the verified file.")
+    return CheckResult(True, f"The verified backup is in {decided.folder} on {host}.")
 
 
 # -- present data
@@ -271,66 +270,55 @@ def _copied(decided: RestoreTargets) -> Changed:
     return changed
 
 
-def safety_copy_matches(decided: RestoreTargets) -> Check:
+@deferred
+def safety_copy_matches(world: StepContext, decided: RestoreTargets) -> CheckResult:
     """The safety copy exists, and matches the original data if that still exists."""
-
-    def check(world: StepContext) -> CheckResult:
-        recovery, host = decided.recovery, decided.recovery.host
-        state = state_of(decided, recovery, world)
-        if any(stray != decided.file_left_in_data_dir for stray in state.strays):
-            return CheckResult(
-                False, f"{recovery.layout.at(recovery.layout.data)} on {host} holds other files."
-            )
-        if state.data and heard(world.output_of(SCRIPT_STEP)).restoring:
-            return CheckResult(
-                False,
-                f"{recovery.data} on {host} is already that of this restore: the script is not run over it. "
-                "Stop here, then :putback restores the old data.",
-            )
-        if state.kept and (state.data or not state.safe):
-            # The script would delete it, and an undo would take it for the data before this restore.
-            return CheckResult(
-                False,
-                f"{decided.moved_data}/member on {host} is of an earlier restore, and in the way.",
-            )
-        if not state.safe:
-            if state.data:
-                return CheckResult(False, f"There is no copy in {decided.safety_copy} on {host} yet.")
-            return CheckResult(True, f"{host} has no etcd data to copy.", {"no_data": True})
-        runner, sudo = world.runner(host), recovery.layout.sudo
-        if not state.data:
-            return CheckResult(True, f"The data of {host} is kept in {decided.safety_copy}.")
-        try:
-            copy = read_position(runner, sudo, decided.safety_copy)
-            data = read_position(runner, sudo, recovery.layout.at(recovery.layout.data))
-        except (NotFound, Damaged, Unreadable) as exc:
-            # Unreadable data was copied as it is, and does not prevent a restore.
-            return CheckResult(
-                True, f"A copy is in {decided.safety_copy}; what it holds cannot be read: {exc.message}"
-            )
-        if copy.position != data.position or copy.size != data.size:
-            return CheckResult(False, f"The copy in {decided.safety_copy} on {host} differs from the data.")
+    recovery, host = decided.recovery, decided.recovery.host
+    state = state_of(decided, recovery, world)
+    if any(stray != decided.file_left_in_data_dir for stray in state.strays):
+        return CheckResult(False, f"{recovery.layout.at(recovery.layout.data)} on {host} holds other files.")
+    if state.data and heard(world.output_of(SCRIPT_STEP)).restoring:
         return CheckResult(
-            True,
-            f"The data of {host} is kept in {decided.safety_copy}, revision "
-            f"{grouped(copy.position.revision)}.",
-            {"revision": copy.position.revision},
+            False,
+            f"{recovery.data} on {host} is already that of this restore: the script is not run over it. "
+            "Stop here, then :putback restores the old data.",
         )
+    if state.kept and (state.data or not state.safe):
+        # The script would delete it, and an undo would take it for the data before this restore.
+        return CheckResult(
+            False,
+            f"{decided.moved_data}/member on {host} is of an earlier restore, and in the way.",
+        )
+    if not state.safe:
+        if state.data:
+            return CheckResult(False, f"There is no copy in {decided.safety_copy} on {host} yet.")
+        return CheckResult(True, f"{host} has no etcd data to copy.", {"no_data": True})
+    runner, sudo = world.runner(host), recovery.layout.sudo
+    if not state.data:
+        return CheckResult(True, f"The data of {host} is kept in {decided.safety_copy}.")
+    try:
+        copy = read_position(runner, sudo, decided.safety_copy)
+        data = read_position(runner, sudo, recovery.layout.at(recovery.layout.data))
+    except (NotFound, Damaged, Unreadable) as exc:
+        # Unreadable data was copied as it is, and does not prevent a restore.
+        return CheckResult(
+            True, f"A copy is in {decided.safety_copy}; what it holds cannot be read: {exc.message}"
+        )
+    if copy.position != data.position or copy.size != data.size:
+        return CheckResult(False, f"The copy in {decided.safety_copy} on {host} differs from the data.")
+    return CheckResult(
+        True,
+        f"The data of {host} is kept in {decided.safety_copy}, revision {grouped(copy.position.revision)}.",
+        {"revision": copy.position.revision},
+    )
 
-    return check
 
-
-def ran_through(decided: RestoreTargets, script: str) -> Check:
+@deferred
+def ran_through(world: StepContext, decided: RestoreTargets, script: str) -> CheckResult:
     """The script's output shows that it completed; exit code 0 alone proves nothing."""
-
-    def check(world: StepContext) -> CheckResult:
-        told = heard(world.output_of(SCRIPT_STEP))
-        host = decided.recovery.host
-        if not told.restoring or told.trouble:
-            why = told.trouble or "it never started the restore pod"
-            return CheckResult(
-                False, f"{script} on {host} ended with exit code 0, but {why}. {told.sentence}"
-            )
-        return CheckResult(True, f"{script} on {host} is done. {told.sentence} etcd does not answer yet.")
-
-    return check
+    told = heard(world.output_of(SCRIPT_STEP))
+    host = decided.recovery.host
+    if not told.restoring or told.trouble:
+        why = told.trouble or "it never started the restore pod"
+        return CheckResult(False, f"{script} on {host} ended with exit code 0, but {why}. {told.sentence}")
+    return CheckResult(True, f"{script} on {host} is done. {told.sentence} etcd does not answer yet.")

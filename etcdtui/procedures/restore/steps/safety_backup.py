@@ -14,12 +14,13 @@ from etcdtui.model.advice.surviving_data import best
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.backup import verify_on_host as proof
 from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.history import StepHistory
-from etcdtui.procedures.engine.procedure import Check, Gate, ProgressFiles, Step, StepContext
+from etcdtui.procedures.engine.procedure import Gate, Goal, HostJob, ProgressFiles, Step, StepContext
 from etcdtui.procedures.restore.decision import FreshBackup, Master, RestoreDecision
 from etcdtui.procedures.restore.host_state import right_host
 from etcdtui.procedures.restore.survey import Survey, report
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.shell import script
 from etcdtui.text import clean, size
 
@@ -46,7 +47,7 @@ def fresh_backup(looked: Survey) -> FreshBackup:
 
 def fresh_steps(decided: RestoreDecision) -> tuple[Step, ...]:
     step = _fresh(decided)
-    return (step, _without()) if step.action is Action.JOB else (step,)
+    return (step, _without()) if isinstance(step.action, HostJob) else (step,)
 
 
 def _fresh(decided: RestoreDecision) -> Step:
@@ -63,21 +64,21 @@ def _fresh(decided: RestoreDecision) -> Step:
         key=KEY,
         title=title,
         why=f"It may be needed if the restore fails ({size(fresh.size)}).",
-        action=Action.JOB,
+        action=HostJob(
+            (*layout.sudo, *words),
+            directory=layout.at(layout.jobs),
+            measure=ProgressFiles(folder, "snapshot_"),
+            expected=fresh.size or None,
+            explain=_explain(master),
+        ),
         host=master.host,
-        argv=(*layout.sudo, *words),
         prechecks=(right_host(decided, master),),
         skip_if=_cannot(decided, master),
-        verify=taken(decided, master),
-        verify_timeout=10.0,
-        measure=ProgressFiles(folder, "snapshot_"),
-        expected=fresh.size or None,
+        verify=Goal(taken(decided, master), 10.0),
         cancel=f"The script stops. What it left in {folder} is no backup.",
         estimate=10.0 + fresh.size / (50 << 20),
         changes=(Change(f"a fresh backup is in {folder}", host=master.host),),
         changed=lambda past: (_left(master, folder, past),),
-        explain=_explain(master),
-        directory=layout.at(layout.jobs),
     )
 
 
@@ -114,57 +115,47 @@ def _master(decided: RestoreDecision) -> Master | None:
     return next((m for m in masters if m.host == decided.fresh.host), None)
 
 
-def _cannot(decided: RestoreDecision, master: Master) -> Check:
+@deferred
+def _cannot(world: StepContext, decided: RestoreDecision, master: Master) -> CheckResult:
     """The reason why no backup is possible now; the step is then skipped."""
-
-    def check(world: StepContext) -> CheckResult:
-        kept = "No fresh backup is taken; the data on every host is kept."
-        view = world.look_again(LOOK)
-        endpoint = next((e for e in view.endpoints if e.url == master.client_url), None)
-        if endpoint is None or endpoint.status.current(view.now, endpoint.fresh) is None:
-            return CheckResult(True, f"etcd on {master.host} has stopped answering. {kept}")
-        host = next((h for h in view.hosts if h.name == master.host), None)
-        try:
-            host_report = report(world, host) if host is not None else None
-        except EtcdTuiError as exc:
-            return CheckResult(True, f"{master.host} cannot be checked: {exc.message} {kept}")
-        free = host_report.disks.get("folder", (0, ""))[0] if host_report is not None else 0
-        need = decided.fresh.size + RESERVE
-        if master == decided.recovery:
-            # The restore itself has priority.
-            need += decided.backup.size + decided.data_size + decided.backup.snapshot.size
-        if free < need:
-            folder = decided.fresh_folder
-            return CheckResult(True, f"{folder} needs {size(need)}, and {size(free)} are free. {kept}")
-        return CheckResult(False, f"{master.host} answers, and has the room for a fresh backup.")
-
-    return check
+    kept = "No fresh backup is taken; the data on every host is kept."
+    view = world.look_again(LOOK)
+    endpoint = next((e for e in view.endpoints if e.url == master.client_url), None)
+    if endpoint is None or endpoint.status.current(view.now, endpoint.fresh) is None:
+        return CheckResult(True, f"etcd on {master.host} has stopped answering. {kept}")
+    host = next((h for h in view.hosts if h.name == master.host), None)
+    try:
+        host_report = report(world, host) if host is not None else None
+    except EtcdTuiError as exc:
+        return CheckResult(True, f"{master.host} cannot be checked: {exc.message} {kept}")
+    free = host_report.disks.get("folder", (0, ""))[0] if host_report is not None else 0
+    need = decided.fresh.size + RESERVE
+    if master == decided.recovery:
+        # The restore itself has priority.
+        need += decided.backup.size + decided.data_size + decided.backup.snapshot.size
+    if free < need:
+        folder = decided.fresh_folder
+        return CheckResult(True, f"{folder} needs {size(need)}, and {size(free)} are free. {kept}")
+    return CheckResult(False, f"{master.host} answers, and has the room for a fresh backup.")
 
 
-def taken(decided: RestoreDecision, master: Master) -> Check:
+@deferred
+def taken(world: StepContext, decided: RestoreDecision, master: Master) -> CheckResult:
     """Both files exist, and the snapshot matches its checksum."""
-
-    def check(world: StepContext) -> CheckResult:
-        runner, sudo, folder = world.runner(master.host), master.layout.sudo, decided.fresh_folder
-        sets = proof.list_folder(runner, sudo, folder).sets
-        if not sets:
-            return CheckResult(False, f"{folder} on {master.host} holds no backup.")
-        made = sets[0]  # an earlier attempt may have left files
-        bad = proof.complaint(made, 0)
-        if bad:
-            return CheckResult(False, bad)
-        verification = proof.prove(runner, sudo, made)
-        if verification.checksum is False or verification.broken or not verification.entries:
-            return CheckResult(False, f"The fresh backup in {folder} on {master.host} is damaged.")
-        held = made.snapshot.size if made.snapshot else 0
-        fits = (
-            "its checksum is right" if verification.checksum else "its checksum could not be computed there"
-        )
-        return CheckResult(
-            True, f"A fresh backup of {master.host} is there in {folder}: {size(held)}, {fits}."
-        )
-
-    return check
+    runner, sudo, folder = world.runner(master.host), master.layout.sudo, decided.fresh_folder
+    sets = proof.list_folder(runner, sudo, folder).sets
+    if not sets:
+        return CheckResult(False, f"{folder} on {master.host} holds no backup.")
+    made = sets[0]  # an earlier attempt may have left files
+    bad = proof.complaint(made, 0)
+    if bad:
+        return CheckResult(False, bad)
+    verification = proof.prove(runner, sudo, made)
+    if verification.checksum is False or verification.broken or not verification.entries:
+        return CheckResult(False, f"The fresh backup in {folder} on {master.host} is damaged.")
+    held = made.snapshot.size if made.snapshot else 0
+    fits = "its checksum is right" if verification.checksum else "its checksum could not be computed there"
+    return CheckResult(True, f"A fresh backup of {master.host} is there in {folder}: {size(held)}, {fits}.")
 
 
 def _explain(master: Master) -> Callable[[int, str], str]:

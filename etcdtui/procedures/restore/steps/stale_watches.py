@@ -10,10 +10,10 @@ from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.revision_bump import in_revisions
 from etcdtui.openshift import watches
 from etcdtui.openshift.watches import WatchResult
-from etcdtui.procedures.engine.procedure import Reporter, Step, StepContext, Work
+from etcdtui.procedures.engine.deferred import deferred_work
+from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.steps.check_etcd import seen_before
-from etcdtui.procedures.states import Action
 from etcdtui.text import grouped
 
 LEAP = 200  # revisions: more than the restored etcd itself can write before it is checked
@@ -99,8 +99,7 @@ def watch_step(decided: RestoreTargets) -> tuple[Step, ...]:
         key=KEY,
         title="Test a watch from before",
         why="410 Gone makes clients list again; silence leaves them with stale objects.",
-        action=Action.WORK,
-        work=_listen(decided),
+        action=LocalWork(_listen(decided)),
         estimate=5.0,
         changes=(),
         added_later=True,
@@ -112,23 +111,19 @@ def _fact(answer: WatchResult) -> dict[str, str]:
     return {"answer": answer.name}
 
 
-def _listen(decided: RestoreTargets) -> Work:
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        highest = past_of(decided, world).highest
-        if not highest:
-            why = "no revision of before is known"
-            return CheckResult(
-                True, f"A watch from before {WatchResult.UNTRIED}: {why}.", _fact(WatchResult.UNTRIED)
-            )
-        begin = f"A watch from revision {grouped(highest)}"
-        try:
-            events = world.objects().watch(watches.PATH, highest, LISTEN)
-            result, words = watches.answer(events)
-        except EtcdTuiError as exc:
-            return CheckResult(
-                True, f"{begin} {WatchResult.UNTRIED}: {exc.message}", _fact(WatchResult.UNTRIED)
-            )
-        more = f" for {LISTEN} s" if result is WatchResult.SILENT else f" ({words})" if words else ""
-        return CheckResult(True, f"{begin} {result}{more}.", _fact(result))
-
-    return work
+@deferred_work
+def _listen(world: StepContext, report: Reporter, decided: RestoreTargets) -> CheckResult:
+    highest = past_of(decided, world).highest
+    if not highest:
+        why = "no revision of before is known"
+        return CheckResult(
+            True, f"A watch from before {WatchResult.UNTRIED}: {why}.", _fact(WatchResult.UNTRIED)
+        )
+    begin = f"A watch from revision {grouped(highest)}"
+    try:
+        events = world.objects().watch(watches.PATH, highest, LISTEN)
+        result, words = watches.answer(events)
+    except EtcdTuiError as exc:
+        return CheckResult(True, f"{begin} {WatchResult.UNTRIED}: {exc.message}", _fact(WatchResult.UNTRIED))
+    more = f" for {LISTEN} s" if result is WatchResult.SILENT else f" ({words})" if words else ""
+    return CheckResult(True, f"{begin} {result}{more}.", _fact(result))

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from etcdtui.model.cluster.health import Level, judge
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.procedures.engine.procedure import Check, Gate, Step, StepContext
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import Check, Gate, Goal, HostCommand, Step, StepContext
 from etcdtui.procedures.move_aside import move, stays_within
 from etcdtui.procedures.restore.decision import ANSWERS, MAY_ANSWER, Master, RestoreTargets
 from etcdtui.procedures.restore.host_state import (
@@ -17,7 +18,7 @@ from etcdtui.procedures.restore.host_state import (
     state_of,
 )
 from etcdtui.procedures.restore.steps.moved_files import data_moved, manifest_moved
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from etcdtui.text import listed
 
 PATIENCE = {"etcd": 120.0, "kube-apiserver": 300.0}
@@ -99,31 +100,28 @@ def may_answer(decided: RestoreTargets) -> bool:
     return any(ack.key in (ANSWERS, MAY_ANSWER) for ack in decided.accept)
 
 
-def still_lost(decided: RestoreTargets, *, begun: bool = False) -> Check:
+@deferred
+def still_lost(world: StepContext, decided: RestoreTargets, *, begun: bool = False) -> CheckResult:
     """The quorum has not returned since the plan, or the user accepted a working cluster. ``begun``: other
     hosts are already stopped, so an unknown quorum is accepted."""
-
-    def check(world: StepContext) -> CheckResult:
-        health = judge(world.view())
-        if health.level is Level.NO_QUORUM:
-            return CheckResult(True, f"etcd has no quorum. {health.sentence}")
-        if may_answer(decided):
-            return CheckResult(True, f"{decided.cluster} may answer, which was accepted. {health.sentence}")
-        if health.level is Level.UNKNOWN and begun:
-            return CheckResult(True, f"No quorum is known. {health.sentence}")
-        if health.level is Level.UNKNOWN:
-            return CheckResult(
-                False,
-                "The quorum was lost when this was planned, and is not known at present: "
-                f"{health.sentence} Check the cluster, then plan again.",
-            )
+    health = judge(world.view())
+    if health.level is Level.NO_QUORUM:
+        return CheckResult(True, f"etcd has no quorum. {health.sentence}")
+    if may_answer(decided):
+        return CheckResult(True, f"{decided.cluster} may answer, which was accepted. {health.sentence}")
+    if health.level is Level.UNKNOWN and begun:
+        return CheckResult(True, f"No quorum is known. {health.sentence}")
+    if health.level is Level.UNKNOWN:
         return CheckResult(
             False,
-            f"The quorum has returned: nothing {'more ' if begun else ''}is stopped. {health.sentence} Plan "
-            "again if a restore is still needed.",
+            "The quorum was lost when this was planned, and is not known at present: "
+            f"{health.sentence} Check the cluster, then plan again.",
         )
-
-    return check
+    return CheckResult(
+        False,
+        f"The quorum has returned: nothing {'more ' if begun else ''}is stopped. {health.sentence} Plan "
+        "again if a restore is still needed.",
+    )
 
 
 def may_stop(decided: RestoreTargets, master: Master) -> Check:
@@ -158,16 +156,15 @@ def move_data(decided: RestoreTargets, master: Master, why: str = EMPTY_FOLDER) 
         key=f"aside {master.host}",
         title=f"Move the data of {master.host}",
         why=f"{why}{within}",
-        action=Action.COMMAND,
+        action=HostCommand((*master.layout.sudo, "mv", "-n", "-T", "--", master.data, kept)),
         host=master.host,
-        argv=(*master.layout.sudo, "mv", "-n", "-T", "--", master.data, kept),
         prechecks=(
             right_host(decided, master),
             *(pod_stopped(decided, master, p) for p in decided.pods),
             one_mount(decided, master),
         ),
         already_done=data_is_away(decided, master),
-        verify=data_is_away(decided, master),
+        verify=Goal(data_is_away(decided, master)),
         skippable=False,
         estimate=1.0,
         changes=(data_moved(master, kept, later=later),),
@@ -182,15 +179,16 @@ def stop_pod(decided: RestoreTargets, master: Master, pod: str, *also: Check) ->
         key=f"stop {pod} {master.host}",
         title=f"Stop {pod} on {master.host}",
         why="The kubelet stops a pod whose manifest is moved away.",
-        action=Action.COMMAND,
+        action=HostCommand(move(master.layout.sudo, master.manifest(pod), aside)),
         host=master.host,
-        argv=move(master.layout.sudo, master.manifest(pod), aside),
         prechecks=(right_host(decided, master), *also),
         already_done=stopped,
-        verify=stopped,
-        verify_timeout=PATIENCE.get(pod, OTHERS),
-        usual_seconds=max(usual(name) for name in (pod, *containers_of(decided, pod))),
-        alternatives=WAYS_OUT.format(host=master.host),
+        verify=Goal(
+            stopped,
+            PATIENCE.get(pod, OTHERS),
+            usual_seconds=max(usual(name) for name in (pod, *containers_of(decided, pod))),
+            alternatives=WAYS_OUT.format(host=master.host),
+        ),
         skippable=False,
         estimate=ESTIMATE.get(pod, ESTIMATE_OTHERS),
         changes=(manifest_moved(master, pod, aside),),

@@ -37,11 +37,11 @@ from etcdtui.model.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.query_host import QueryHostSelector
 from etcdtui.openshift.facade import HostAccess
-from etcdtui.procedures.engine.procedure import Event, Procedure, Progress, UserAnswer
+from etcdtui.procedures.engine.procedure import Event, ManualTask, Procedure, Progress, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.member import maintenance
 from etcdtui.procedures.registry import resume
-from etcdtui.procedures.states import Action, Choice, Ending, StepState
+from etcdtui.procedures.states import Choice, Ending, StepState
 from tests.procedures import FakeRunner, FakeWorld, Human, run
 from tests.views import NOW, api, endpoint, gone, healthy, host, leaderless, member, status
 
@@ -604,7 +604,7 @@ class TestProcedure:
         assert [step.key for step in made.steps] == ["check", "down", "back", "next"]
         assert made.reasons[0] == "masternode2 can go down now."
         down = made.step("down")
-        assert down.action is Action.HUMAN and not down.argv
+        assert isinstance(down.action, ManualTask) and not down.argv
         typed = [one.command for one in down.by_hand]
         assert typed[1].startswith("oc adm drain masternode2") and typed[-1] == "sudo systemctl reboot"
         assert made.step("back").by_hand[0].command == "oc adm uncordon masternode2"

@@ -14,12 +14,12 @@ from etcdtui.model.cluster.etcd_versions import defragmentation_defect
 from etcdtui.model.cluster.platform import ApiFacts, OperatorFacts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.readings import Reading
-from etcdtui.procedures.engine.procedure import Procedure, UserAnswer
+from etcdtui.procedures.engine.procedure import HostJob, Procedure, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import resume
 from etcdtui.procedures.repair import defragment_plan, nospace_plan
-from etcdtui.procedures.states import Action, Choice, Ending, GateKind, StepState
-from tests.procedures import FakeJobs, FakeRunner, FakeWorld, Human, go, run
+from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
+from tests.procedures import FakeJobs, FakeRunner, FakeWorld, Human, go, limit_patience, run
 from tests.views import MIB, NOW, api, endpoint, gone, healthy, host, status
 
 ID = "defragment-20260921-101112-ab12"
@@ -56,7 +56,7 @@ def full(view: ClusterView) -> Procedure:
 
 def test_followers_go_first_by_their_gain_and_the_leader_last() -> None:
     made = planned(sized(10, 60, 40))
-    jobs = [step for step in made.steps if step.action is Action.JOB]
+    jobs = [step for step in made.steps if isinstance(step.action, HostJob)]
     assert [step.title for step in jobs] == [f"Defragment masternode{n}" for n in (3, 2, 1)]
     assert jobs[0].argv[-1] == "defrag" and "--endpoints=https://192.168.50.12:2379" in jobs[0].argv
     assert dict(made.summary)["masternode1"] == "90M of 100M"
@@ -77,7 +77,7 @@ def test_the_next_does_not_begin_before_the_last_follows_again(tmp_path: Path) -
 
     jobs.on_end = away
     made = planned(view)
-    made = replace(made, locks=False, steps=tuple(replace(step, verify_timeout=0.1) for step in made.steps))
+    made = replace(made, locks=False, steps=tuple(limit_patience(step, 0.1) for step in made.steps))
     stop = UserAnswer(Choice.STOP)
     finished, human = run(made, Journal(tmp_path), go(), stop, world=world, jobs=jobs)
     assert finished.ending is Ending.STOPPED and "masternode2" in finished.sentence

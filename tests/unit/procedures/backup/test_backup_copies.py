@@ -27,15 +27,15 @@ from etcdtui.procedures.backup import plan as backup
 from etcdtui.procedures.backup.decision import BackupFolders
 from etcdtui.procedures.backup.download import _taken, prove_here
 from etcdtui.procedures.backup.verified_copies import whereabouts
-from etcdtui.procedures.engine.procedure import Finished, Procedure, Step, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Finished, LocalWork, Procedure, Step, StepChanged, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import resume
-from etcdtui.procedures.states import Action, Choice, Ending
+from etcdtui.procedures.states import Choice, Ending
 from etcdtui.remote.local import LocalRunner
 from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore
 from etcdtui.stores.base import Store, StoreFault
 from etcdtui.stores.directory import DirectoryStore
-from tests.procedures import FakeJobs, FakeWorld, Human, run
+from tests.procedures import FakeJobs, FakeWorld, Human, limit_patience, run
 from tests.snapshotfiles import FORMER, OPENSHIFT, REAL, mutated
 from tests.unit.etcd.snapshot.test_resources import GOOD, packed
 from tests.unit.procedures.backup.test_backup_plan import ID, quiet
@@ -99,7 +99,7 @@ class Ground:
             host=HOST,
             second_node=self.second,
         )
-        return replace(made, steps=tuple(replace(s, verify_timeout=0.02) for s in made.steps))
+        return replace(made, steps=tuple(limit_patience(s, 0.02) for s in made.steps))
 
     def take(self, *answers: UserAnswer, human: Human | None = None) -> tuple[Finished, Human]:
         journal = Journal(self.root / "journal")
@@ -223,7 +223,12 @@ def test_what_was_proven_once_and_is_damaged_now_no_longer_counts(ground: Ground
     content = snapshot.read_bytes()
     snapshot.write_bytes(content[:4096] + bytes([content[4096] ^ 1]) + content[4097:])
     work = prove_here(lambda world: BackupFolders.of(ground.backup_locations, STAMP, HOST))
-    step = Step(key="prove", title="Prove them", why="A disk has time.", action=Action.WORK, work=work)
+    step = Step(
+        key="prove",
+        title="Prove them",
+        why="A disk has time.",
+        action=LocalWork(work),
+    )
     again = Procedure("test", "test-1", "prod", "Prove it again", {}, (step,), ())
     finished, human = run(again, Journal(ground.root / "other"), UserAnswer(Choice.STOP), world=ground.world)
     assert finished.ending is not Ending.DONE

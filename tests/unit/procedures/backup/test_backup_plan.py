@@ -20,13 +20,13 @@ from etcdtui.model.readings import Reading
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup import plan as backup
 from etcdtui.procedures.backup.script_errors import explain
-from etcdtui.procedures.engine.procedure import Procedure, UserAnswer
+from etcdtui.procedures.engine.procedure import HostJob, Procedure, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import resume
-from etcdtui.procedures.states import Action, Choice, Ending, GateKind
+from etcdtui.procedures.states import Choice, Ending, GateKind
 from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore
 from etcdtui.stores.base import Store
-from tests.procedures import FakeJobs, FakeRunner, FakeWorld, Human, run
+from tests.procedures import FakeJobs, FakeRunner, FakeWorld, Human, limit_patience, run
 from tests.views import (
     MIB,
     NAMES,
@@ -70,7 +70,7 @@ def plan(
 def on_the_host() -> Procedure:
     """Its part up to the two files on the host, without much patience."""
     whole = plan()
-    return replace(whole, steps=tuple(replace(s, verify_timeout=0.02) for s in whole.steps[:3]))
+    return replace(whole, steps=tuple(limit_patience(s, 0.02) for s in whole.steps[:3]))
 
 
 def quiet(progressing: str = "") -> Reading[object]:
@@ -210,9 +210,9 @@ class TestChoice:
             "/lab/n2/home/core/backup",
         )
         # The plan shows the command, and starting it is the consent.
-        assert (take.action, take.gate.kind) == (Action.JOB, GateKind.NONE)
-        assert take.directory == "/lab/n2/var/tmp/etcdtui"
-        assert take.expected == 92 * MIB + 32
+        assert isinstance(take.action, HostJob) and take.gate.kind is GateKind.NONE
+        assert take.action.directory == "/lab/n2/var/tmp/etcdtui"
+        assert take.action.expected == 92 * MIB + 32
         assert made.parameters["newest"] == ""
         assert plan().parameters["newest"] == "2026-09-21_020000"
 
@@ -234,8 +234,8 @@ class TestChoice:
         made = plan()
         again = backup.rebuild(made.kind, made.id, made.cluster, made.parameters)
         assert again.parameters == made.parameters
-        assert [(s.key, s.argv, s.directory) for s in again.steps] == [
-            (s.key, s.argv, s.directory) for s in made.steps
+        assert [(s.key, s.argv, getattr(s.action, "directory", "")) for s in again.steps] == [
+            (s.key, s.argv, getattr(s.action, "directory", "")) for s in made.steps
         ]
 
 

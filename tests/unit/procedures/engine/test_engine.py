@@ -18,6 +18,9 @@ from etcdtui.procedures.engine.procedure import (
     NEXT_STEPS,
     Failure,
     Gate,
+    Goal,
+    LocalWork,
+    ManualTask,
     Progress,
     Step,
     StepChanged,
@@ -25,7 +28,7 @@ from etcdtui.procedures.engine.procedure import (
     UserAnswer,
 )
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.states import Action, Choice, Ending, StepState
+from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.remote.jobs import JobState
 from tests.procedures import (
     CONFIRM,
@@ -73,8 +76,9 @@ def test_the_last_step_says_what_to_do_next_also_after_a_resume(journal: Journal
         key="report",
         title="Report",
         why="",
-        action=Action.WORK,
-        work=lambda world, report: CheckResult(True, "Done.", {NEXT_STEPS: ["Take a backup: b"]}),
+        action=LocalWork(
+            lambda world, report: CheckResult(True, "Done.", {NEXT_STEPS: ["Take a backup: b"]})
+        ),
     )
     made = procedure(command_step(), last)
     for _ in range(2):
@@ -305,7 +309,7 @@ class TestCommand:
 
     def test_later_steps_see_what_it_printed(self, journal: Journal) -> None:
         later = check_step(
-            verify=lambda world: CheckResult("41" in world.output_of("short"), world.output_of("short"))
+            verify=Goal(lambda world: CheckResult("41" in world.output_of("short"), world.output_of("short")))
         )
         finished, _ = run(procedure(command_step(), later), journal, world=world_with(out="member 41"))
         assert finished.sentence == "member 41"
@@ -314,7 +318,9 @@ class TestCommand:
 class TestVerify:
     def test_polls_until_true(self, journal: Journal) -> None:
         seen = iter(range(10))
-        step = command_step(verify=lambda world: CheckResult(next(seen) == 3, "count"), verify_timeout=5.0)
+        step = command_step(
+            verify=Goal(lambda world: CheckResult(next(seen) == 3, "count"), 5.0),
+        )
         finished, human = run(procedure(step), journal, world=world_with())
         assert finished.ending is Ending.DONE
         assert ("short", StepState.VERIFYING) in human.states
@@ -327,7 +333,9 @@ class TestVerify:
             waits[0] += 1
             return CheckResult(waits[0] > 20, f"look {waits[0]}")
 
-        step = command_step(verify=check, verify_timeout=0.03)
+        step = command_step(
+            verify=Goal(check, 0.03),
+        )
         finished, human = run(procedure(step), journal, world=world_with())
         question = human.questions[0]
         assert question.choices == (Choice.WAIT, Choice.RETRY, Choice.SKIP, Choice.STOP)
@@ -345,7 +353,9 @@ class TestVerify:
     )
     def test_each_choice(self, journal: Journal, answer: UserAnswer, ending: Ending, runs: int) -> None:
         world = world_with()
-        step = command_step(verify=no("Still not."), verify_timeout=0.03)
+        step = command_step(
+            verify=Goal(no("Still not."), 0.03),
+        )
         finished, _human = run(procedure(step), journal, answer, UserAnswer(Choice.STOP), world=world)
         assert finished.ending is ending
         assert len(world.runners["masternode2"].ran) == runs
@@ -361,7 +371,7 @@ class TestVerify:
 
         world.look_again = slowly  # type: ignore[method-assign]
         step = command_step(
-            verify=lambda seen: CheckResult(next(count) > 2, "2 of 3 pods."), verify_timeout=5.0, prechecks=()
+            verify=Goal(lambda seen: CheckResult(next(count) > 2, "2 of 3 pods."), 5.0), prechecks=()
         )
         finished, human = run(procedure(step), journal, world=world)
         assert finished.ending is Ending.DONE
@@ -378,11 +388,11 @@ class TestVerify:
                 raise TimedOut("masternode2 gives no answer.")
             return CheckResult(True, "There.")
 
-        finished, _ = run(procedure(command_step(verify=check)), journal, world=world_with())
+        finished, _ = run(procedure(command_step(verify=Goal(check))), journal, world=world_with())
         assert finished.sentence == "There."
 
     def test_a_check_that_fails_ends_as_failed(self, journal: Journal) -> None:
-        step = check_step(verify=no("Half-written."), verify_timeout=0.02, skippable=False)
+        step = check_step(verify=Goal(no("Half-written."), 0.02), skippable=False)
         finished, human = run(procedure(step), journal, UserAnswer(Choice.STOP))
         assert finished.ending is Ending.FAILED
         assert human.questions[0].state is StepState.FAILED
@@ -392,9 +402,8 @@ class TestVerify:
         seen = iter(range(10))
         step = check_step(
             key="rebuild",
-            action=Action.HUMAN,
-            verify=lambda world: CheckResult(next(seen) > 3, "No."),
-            verify_timeout=9,
+            action=ManualTask(),
+            verify=Goal(lambda world: CheckResult(next(seen) > 3, "No."), 9),
         )
         finished, human = run(procedure(step), journal)
         assert human.states[0] == ("rebuild", StepState.WAITING)
@@ -405,7 +414,7 @@ class TestVerify:
 class TestJob:
     def test_followed_to_its_end(self, journal: Journal) -> None:
         jobs = FakeJobs(measured=1000)
-        finished, human = run(procedure(job_step(verify=yes("Two files."))), journal, jobs=jobs)
+        finished, human = run(procedure(job_step(verify=Goal(yes("Two files.")))), journal, jobs=jobs)
         assert finished == finished.__class__(Ending.DONE, "Two files.")
         assert human.output == "one\ntwo\nthree\n"
         assert jobs.begun == ["test-1-long"] == jobs.forgotten
@@ -546,7 +555,7 @@ class TestCancel:
 
     def test_ended_while_being_asked_goes_no_further(self, journal: Journal) -> None:
         jobs = FakeJobs(needs=6)
-        steps = (job_step(verify=yes()), command_step())
+        steps = (job_step(verify=Goal(yes())), command_step())
         finished, _ = run(procedure(*steps), journal, jobs=jobs, human=self.cancelling())
         assert finished.ending is Ending.STOPPED
 

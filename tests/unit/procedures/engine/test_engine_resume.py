@@ -16,7 +16,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.job_follower import is_of, job_of
-from etcdtui.procedures.engine.procedure import Finished, Procedure, Step, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Finished, Goal, Procedure, Step, StepChanged, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import KINDS
 from etcdtui.procedures.registry import rebuild_of, resume
@@ -63,15 +63,17 @@ class Host:
         return procedure(
             check_step(prechecks=(yes(),)),
             job_step(
-                gate=CONFIRM, prechecks=(yes(),), verify=lambda w: CheckResult("long" in self.done, "files")
+                gate=CONFIRM,
+                prechecks=(yes(),),
+                verify=Goal(lambda w: CheckResult("long" in self.done, "files")),
             ),
             command_step(already_done=lambda w: CheckResult("short" in self.done, "moved")),
             check_step(
                 key="last",
-                verify=lambda w: CheckResult(
-                    w.output_of("long").startswith("one"), "the long thing said one"
+                verify=Goal(
+                    lambda w: CheckResult(w.output_of("long").startswith("one"), "the long thing said one"),
+                    0.5,
                 ),
-                verify_timeout=0.5,
             ),
         )
 
@@ -270,7 +272,7 @@ class TestCancelled:
         runner.on("short-thing")
         world = FakeWorld(None, runner)
         plan = procedure(
-            command_step(changes=changes, verify=yes(paths=["/etc/kubernetes/aside.yaml"])), job_step()
+            command_step(changes=changes, verify=Goal(yes(paths=["/etc/kubernetes/aside.yaml"]))), job_step()
         )
         human = Human(UserAnswer(Choice.STOP))
         human.on.append(

@@ -12,9 +12,19 @@ import pytest
 from etcdtui.errors import Cancelled, NotAllowed
 from etcdtui.local_files import Moved
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.procedures.engine.procedure import Gate, Progress, Reporter, Step, StepContext, UserAnswer, Work
+from etcdtui.procedures.engine.procedure import (
+    Gate,
+    Goal,
+    LocalWork,
+    Progress,
+    Reporter,
+    Step,
+    StepContext,
+    UserAnswer,
+    Work,
+)
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.states import Action, Choice, Ending, GateKind, StepState
+from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
 from tests.procedures import (
     QUICK,
     FakeJobs,
@@ -22,6 +32,7 @@ from tests.procedures import (
     check_step,
     dropped,
     job_step,
+    make_step,
     no,
     procedure,
     run,
@@ -36,14 +47,7 @@ def journal(tmp_path: Path) -> Journal:
 
 
 def work_step(work: Work, **changes: object) -> Step:
-    base: dict[str, object] = {
-        "key": "bring",
-        "title": "Bring it off",
-        "why": "Because.",
-        "action": Action.WORK,
-        "work": work,
-    }
-    return Step(**(base | changes))  # type: ignore[arg-type]
+    return make_step(LocalWork(work), **{"key": "bring", "title": "Bring it off", **changes})
 
 
 def test_its_words_bytes_and_lines_are_told(journal: Journal) -> None:
@@ -150,7 +154,7 @@ def test_no_at_an_optional_gate_passes_over_the_step_alone(journal: Journal) -> 
 
 def test_a_refusal_after_a_debug_pod_was_opened_leaves_nothing_to_resume(journal: Journal) -> None:
     """The pod is deleted when the run ends."""
-    pod = work_step(lambda world, report: CheckResult(True, "It is open."), key="open m1", anew=True)
+    pod = work_step(lambda world, report: CheckResult(True, "It is open."), key="open m1", transient=True)
     finished, human = run(procedure(pod, check_step(prechecks=(no("A rollout is running."),))), journal)
     assert (finished.ending, finished.sentence) == (Ending.REFUSED, "A rollout is running.")
     assert not human.questions and not journal.read("test-1").resumable
@@ -187,7 +191,7 @@ def test_a_job_whose_host_was_away_before_it_is_checked_again(journal: Journal) 
 
 
 def test_of_work_that_only_waits_no_command_is_told(journal: Journal) -> None:
-    step = work_step(lambda *_: CheckResult(True, ""), verify=no("No member."), verify_timeout=0.02)
+    step = work_step(lambda *_: CheckResult(True, ""), verify=Goal(no("No member."), 0.02))
     finished, human = run(procedure(step), journal, UserAnswer(Choice.STOP))
     assert human.questions[0].sentence.endswith("the result is still missing: No member.")
     assert finished.ending is Ending.STOPPED and "command" not in human.questions[0].sentence

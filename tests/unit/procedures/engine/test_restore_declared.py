@@ -12,15 +12,14 @@ import pytest
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from etcdtui.procedures.engine.phases import phases_of
-from etcdtui.procedures.engine.procedure import Procedure
+from etcdtui.procedures.engine.procedure import HostCommand, HostJob, LocalWork, Procedure
 from etcdtui.procedures.journal.reader import Entry, RunRecord, Who
 from etcdtui.procedures.restore import undo_plan
-from etcdtui.procedures.states import Action
 from tests.unit.procedures.restore import test_restore_etcd_alone, test_restore_quorum
 from tests.unit.procedures.restore.test_restore_plan import NOW, looked, lost, placed, plan
 from tests.views import healthy, host
 
-RUNS = (Action.COMMAND, Action.JOB, Action.WORK)
+RUNS = HostCommand | HostJob | LocalWork
 BACKUP = ("take", "verify", "bring", "prove anew", "manifest", "store ")  # steps of another procedure
 VERBS = {
     *("Accept", "Approve", "Back", "Check", "Compare", "Confirm", "Continue", "Copy", "Move", "Put"),
@@ -66,7 +65,7 @@ PLANS = dict(plans())
 
 @pytest.mark.parametrize("made", PLANS.values(), ids=PLANS)
 def test_a_step_that_runs_something_declares_its_time_and_what_it_changes(made: Procedure) -> None:
-    runs = [step for step in made.steps if step.action in RUNS]
+    runs = [step for step in made.steps if isinstance(step.action, RUNS)]
     assert [step.key for step in runs if step.changes is None or not step.estimate] == []
 
 
@@ -78,5 +77,11 @@ def test_a_plan_has_few_phases_and_its_steps_are_read_at_a_glance(made: Procedur
             continue
         words = step.title.split()
         assert words[0].rstrip(",") in VERBS and len(words) <= 6, step.title
-        for text in (step.title, step.why, step.gate.prompt, step.cancel, step.alternatives):
+        for text in (
+            step.title,
+            step.why,
+            step.gate.prompt,
+            step.cancel,
+            step.verify.alternatives if step.verify else "",
+        ):
             assert not STOPPED.search(text), f"{step.key}: {text}"

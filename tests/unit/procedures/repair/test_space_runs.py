@@ -24,7 +24,7 @@ from etcdtui.procedures.registry import resume
 from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from etcdtui.procedures.states import Ending
-from tests.procedures import FakeJobs, FakeWorld, dropped, plan_of, run
+from tests.procedures import FakeJobs, FakeWorld, dropped, limit_patience, plan_of, run
 from tests.views import MIB, NOW, api, endpoint, gone, healthy, host, status
 
 ALL = (1, 2, 3)
@@ -107,7 +107,7 @@ def test_through_the_api_every_command_runs_in_the_etcd_pod_and_sizes_fall(kind:
 def test_a_defragmentation_through_the_api_locks_and_outlasts_etcdctl() -> None:
     made = World("defragment").plan()
     step = made.step("defragment a2")
-    assert made.locks and "--command-timeout=1800s" in step.argv and step.timeout > 1800
+    assert made.locks and "--command-timeout=1800s" in step.argv and step.action.timeout > 1800
 
 
 def test_nospace_without_ssh_says_in_plan_and_question_that_backup_and_lock_are_missing(
@@ -166,9 +166,7 @@ def test_a_compaction_found_done_is_awaited_while_pages_are_freed(
     world = World("nospace")
     world.host.on("get", status=1, err="required revision has been compacted")
     made = world.plan()
-    _, lines = world.run(
-        replace(made, steps=tuple(replace(s, verify_timeout=0) for s in made.steps)), tmp_path
-    )
+    _, lines = world.run(replace(made, steps=tuple(limit_patience(s, 0) for s in made.steps)), tmp_path)
     assert world.changes == [] and "The members free pages." in lines[-1]
 
 

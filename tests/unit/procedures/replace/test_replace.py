@@ -15,11 +15,11 @@ from etcdtui.model.cluster.view import EndpointView
 from etcdtui.model.members import MemberList
 from etcdtui.model.readings import Reading
 from etcdtui.openshift.api_objects import ETCD
-from etcdtui.procedures.engine.procedure import Event, Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Event, Finished, HostCommand, StepChanged, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.move_aside import move
 from etcdtui.procedures.replace import plan as replace_module
-from etcdtui.procedures.states import Action, Choice, Ending, StepState
+from etcdtui.procedures.states import Choice, Ending, StepState
 from tests.procedures import FakeJobs, Human, run
 from tests.replacing import FakeApi, Situation, Willing, one_down
 from tests.views import NOW, endpoint, gone, member
@@ -352,7 +352,7 @@ def test_what_the_examination_advises_instead_comes_first_in_the_plan() -> None:
 
 def test_steps_that_change_something_say_how_that_is_undone_or_what_stopping_leaves() -> None:
     for step in Situation(one_down(crashing=True)).plan().steps:
-        if step.action is Action.COMMAND or step.key == "guard off":
+        if isinstance(step.action, HostCommand) or step.key == "guard off":
             assert step.changes and all(change.undo for change in step.changes), step.key
 
 

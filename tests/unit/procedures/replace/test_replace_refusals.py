@@ -406,7 +406,7 @@ def test_a_look_at_the_host_that_is_cut_off_says_nothing(said: str, status: int)
 
 def test_a_machine_whose_member_returned_while_the_api_was_away_stays() -> None:
     world = Situation()
-    work = world.plan().step("machine old").work
+    work = world.plan().step("machine old").action.run
     world.set_members([*THREE[:2], member(3, id=NEW)])
     assert work is not None
     verdict = work(cast(StepContext, world), cast(Reporter, None))

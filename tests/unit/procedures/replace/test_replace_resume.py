@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.procedures.engine.procedure import StepChanged
+from etcdtui.procedures.engine.procedure import LocalWork, StepChanged
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import resume
 from etcdtui.procedures.replace import guard_debt as debts
-from etcdtui.procedures.states import Action, Ending, StepState
+from etcdtui.procedures.states import Ending, StepState
 from tests.procedures import CutJournal, Human, Killed, run
 from tests.replacing import DEAD, FakeApi, Situation, one_down, willing
 from tests.views import NOW
@@ -99,7 +99,9 @@ def test_a_debt_is_told_and_paid_by_itself(tmp_path: Path) -> None:
     told = debt.sentence(debt.since + 600)
     assert "has been off for 10 min" in told and "“Replace masternode3 in prod”" in told
     made = debts.plan(debt, procedure_id="debt-1")
-    assert made.steps[0].action is Action.WORK and "oc patch etcd/cluster" in " ".join(made.steps[0].argv)
+    assert isinstance(made.steps[0].action, LocalWork) and "oc patch etcd/cluster" in " ".join(
+        made.steps[0].argv
+    )
     finished, _ = run(made, journal, world=world, human=willing())
     assert finished.ending is Ending.DONE and not world.api_.guard_off
     assert debts.owed(journal.runs("prod")) == ()

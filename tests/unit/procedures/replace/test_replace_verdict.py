@@ -96,7 +96,7 @@ def test_a_member_that_the_operator_adds_again_is_not_one_too_many() -> None:
         ),
     )
     assert whole is not None
-    verdict = whole(cast(StepContext, world))
+    verdict = whole.check(cast(StepContext, world))
     assert verdict.allowed and verdict.reason.startswith("4/4 members healthy"), verdict.reason
 
 

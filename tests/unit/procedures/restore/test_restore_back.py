@@ -11,7 +11,7 @@ import pytest
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift.operators import OPERATORS
-from etcdtui.procedures.engine.procedure import Reporter, StepContext
+from etcdtui.procedures.engine.procedure import LocalWork, Reporter, StepContext
 from etcdtui.procedures.restore import plan as restore
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps import bring_up_api as restore_back
@@ -178,8 +178,8 @@ def redeploy(told: RestoreDecision, operator: Operator, monkeypatch: pytest.Monk
     world = FakeWorld(lost())
     world.objects = lambda: operator  # type: ignore[method-assign, assignment, return-value]
     step = next(s for s in restore_rollout.rollout_steps(told) if s.key == "redeploy etcd")
-    assert step.work is not None
-    return step.work(cast(StepContext, world), cast(Reporter, Quiet()))
+    assert isinstance(step.action, LocalWork)
+    return step.action.run(cast(StepContext, world), cast(Reporter, Quiet()))
 
 
 NODES = ("masternode1", "masternode2", "masternode3")
@@ -239,7 +239,7 @@ def test_it_is_not_over_while_a_member_is_missing() -> None:
     (step,) = [s for s in restore_end.end_steps(decided()) if s.key == "whole"]
     assert step.verify is not None
     world = FakeWorld(healthy(endpoints=(endpoint(1), gone(2), endpoint(3)), now=NOW))
-    found = step.verify(cast(StepContext, world))
+    found = step.verify.check(cast(StepContext, world))
     assert not found.allowed and "not healthy yet" in found.reason
 
 
@@ -269,5 +269,5 @@ def test_the_api_is_back_when_its_server_says_so(
     runner.on("etcdtui-api-ready", status=status_code, out=said)
     step = next(s for s in restore_back.back_steps(told) if s.key == "api")
     assert step.verify is not None
-    found = step.verify(cast(StepContext, FakeWorld(healthy(), runner)))
+    found = step.verify.check(cast(StepContext, FakeWorld(healthy(), runner)))
     assert found.allowed is allowed and words in found.reason

@@ -12,7 +12,7 @@ import pytest
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.history import history_of
-from etcdtui.procedures.engine.procedure import Procedure, UserAnswer
+from etcdtui.procedures.engine.procedure import Goal, Procedure, UserAnswer
 from etcdtui.procedures.journal.reader import Entry, RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.reports.run_text import in_full
@@ -389,10 +389,10 @@ def test_a_restore_that_ends_before_its_time_says_so(tmp_path: Path) -> None:
             key="stop etcd masternode1",
             host="masternode2",
             argv=("true",),
-            verify=yes(paths=[ASIDE]),
+            verify=Goal(yes(paths=[ASIDE])),
             changes=(Change("its manifest", "mv", "masternode1", ASIDE),),
         ),
-        command_step(key="aside masternode1", host="masternode2", argv=("false",), verify=yes()),
+        command_step(key="aside masternode1", host="masternode2", argv=("false",), verify=Goal(yes())),
     )
     short: Procedure = replace(made(), steps=steps, locks=False)
     runner = FakeRunner()

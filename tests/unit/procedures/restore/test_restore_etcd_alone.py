@@ -15,14 +15,21 @@ from etcdtui.lab.releases import ERAS
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift.api_objects import ETCD, OPERATORS
 from etcdtui.openshift.quorum_guard import GUARD
-from etcdtui.procedures.engine.procedure import Procedure, Reporter, Step, StepContext
+from etcdtui.procedures.engine.procedure import (
+    HostCommand,
+    HostJob,
+    LocalWork,
+    Procedure,
+    Reporter,
+    Step,
+    StepContext,
+)
 from etcdtui.procedures.restore import plan as restore
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.host_state import all_stopped
 from etcdtui.procedures.restore.script_output import heard
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.restore.survey import Survey
-from etcdtui.procedures.states import Action
 from tests.procedures import FakeWorld
 from tests.unit.procedures.restore.test_restore_plan import (
     keys,
@@ -72,14 +79,14 @@ def test_etcd_alone_is_stopped_by_the_hosts_own_script() -> None:
         *("take", "verify", "bring", "prove anew", "manifest", "report"),
     ]
     stop = step_of(made(), "stop etcd masternode1")
-    assert stop.action is Action.JOB and stop.argv == ("sudo", "-n", "/usr/local/bin/disable-etcd.sh")
+    assert isinstance(stop.action, HostJob) and stop.argv == ("sudo", "-n", "/usr/local/bin/disable-etcd.sh")
     assert "/home/core/assets/manifests-stopped/etcd-pod.yaml" in stop.cancel
     assert not stop.skippable and not step_of(made(), "aside masternode1").skippable
 
 
 def test_where_the_script_is_missing_its_manifest_is_moved_by_us() -> None:
     stop = plan(seen(beside=frozenset())).step("stop etcd masternode1")
-    assert stop.action is Action.COMMAND and "mv -n" in " ".join(stop.argv)
+    assert isinstance(stop.action, HostCommand) and "mv -n" in " ".join(stop.argv)
 
 
 def test_one_host_that_is_updated_already_does_not_change_the_way_of_the_recovery_host() -> None:
@@ -146,17 +153,17 @@ def stop_of(place: Place) -> Step:
 def test_the_real_script_stops_etcd_and_leaves_the_rest(newest: Place) -> None:
     stop = stop_of(newest)
     assert stop.verify is not None
-    assert not stop.verify(newest.context).allowed
+    assert not stop.verify.check(newest.context).allowed
     newest.runs()
     said = subprocess.run(stop.argv, capture_output=True, text=True, check=True).stdout
     assert heard(said).stopped == ("etcd",) and "etcd-rev" in heard(said).ended
     assert Path(stopped_by(newest.two), "etcd-pod.yaml").read_text() == "etcd"
     assert newest.two.at("/etc/kubernetes/manifests/kube-apiserver-pod.yaml").exists()
-    found = stop.verify(newest.context)
+    found = stop.verify.check(newest.context)
     assert found.allowed and f"its manifest is {stopped_by(newest.two)}/etcd-pod.yaml" in found.reason
     subprocess.run(stop.argv, capture_output=True, check=True)  # twice does no harm
     newest.runs("etcd-rev")
-    assert "etcd-rev still runs" in stop.verify(newest.context).reason
+    assert "etcd-rev still runs" in stop.verify.check(newest.context).reason
     newest.runs()
     newest.do("aside masternode2")
     assert all_stopped(newest.decided)(newest.context).allowed
@@ -222,8 +229,8 @@ class Operators:
 def work(api: Operators, key: str, monkeypatch: pytest.MonkeyPatch) -> tuple[CheckResult, list[str]]:
     monkeypatch.setattr(etcd_only, "PAUSE", 0.0)
     step, quiet = step_of(made(), key), Quiet()
-    assert step.work is not None
-    return step.work(cast(StepContext, api.world), cast(Reporter, quiet)), quiet.said
+    assert isinstance(step.action, LocalWork)
+    return step.action.run(cast(StepContext, api.world), cast(Reporter, quiet)), quiet.said
 
 
 def clocked(api: Operators, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -12,12 +12,12 @@ from etcdtui.errors import CommandFailed
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
-from etcdtui.procedures.engine.procedure import Step, StepContext, UserAnswer
+from etcdtui.procedures.engine.procedure import HostJob, Step, StepContext, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore import plan as restore
 from etcdtui.procedures.restore.decision import FreshBackup
 from etcdtui.procedures.restore.steps import safety_backup as restore_fresh
-from etcdtui.procedures.states import Action, Choice, Ending, StepState
+from etcdtui.procedures.states import Choice, Ending, StepState
 from tests.procedures import FakeRunner, FakeWorld, Human, procedure, run
 from tests.snapshotfiles import REAL
 from tests.unit.procedures.restore.test_restore_back import decided
@@ -33,7 +33,7 @@ def test_it_is_taken_from_the_living_member_with_the_newest_data() -> None:
     assert restore_fresh.fresh_backup(seen).host == "masternode2"
     made = plan(seen)
     step = made.step("fresh")
-    assert step.action is Action.JOB and step.host == "masternode2" and step.skippable
+    assert isinstance(step.action, HostJob) and step.host == "masternode2" and step.skippable
     folder = "/home/core/backup/before-restore-20260921-143000"
     assert step.argv[-2:] == ("/usr/local/bin/cluster-backup.sh", folder)
     keys = [s.key for s in made.steps]
@@ -44,7 +44,7 @@ def test_it_is_taken_from_the_living_member_with_the_newest_data() -> None:
 def test_where_nothing_lives_or_its_host_is_not_reached_that_is_said_and_goes_on() -> None:
     dead = looked(placed(), found=survivors(900, 900, 900, running=frozenset()))
     step = plan(dead).step("fresh")
-    assert step.action is Action.CHECK and step.skip_if is not None
+    assert step.action is None and step.skip_if is not None
     assert "without" not in [s.key for s in plan(dead).steps]  # the plan says so already
     found = step.skip_if(None)  # type: ignore[arg-type]
     assert found.allowed and "no snapshot can be taken" in found.reason
@@ -85,15 +85,15 @@ def test_the_hosts_own_script_takes_it_and_it_is_read_afterwards(taking: tuple[P
     assert step.verify is not None and step.skip_if is not None
     assert not step.skip_if(place.context).allowed
     with pytest.raises(CommandFailed):
-        step.verify(place.context)
+        step.verify.check(place.context)
     subprocess.run(step.argv, check=True, capture_output=True)
-    found = step.verify(place.context)
+    found = step.verify.check(place.context)
     assert found.allowed and "its checksum is right" in found.reason
     (snapshot,) = Path(place.decided.fresh_folder).glob("snapshot_*")
     assert snapshot.stat().st_mode & 0o077 == 0  # it holds every secret of the cluster
     whole = snapshot.read_bytes()
     snapshot.write_bytes(whole[:4096] + bytes([whole[4096] ^ 1]) + whole[4097:])
-    found = step.verify(place.context)
+    found = step.verify.check(place.context)
     assert not found.allowed and "is damaged" in found.reason
 
 
@@ -103,7 +103,7 @@ def test_files_of_an_attempt_that_was_stopped_do_not_count(taking: tuple[Place, 
     Path(place.decided.fresh_folder, "snapshot_2026-09-21_142900__POSSIBLY_DIRTY__.db.part").write_text(
         "half"
     )
-    assert step.verify is not None and step.verify(place.context).allowed
+    assert step.verify is not None and step.verify.check(place.context).allowed
 
 
 def test_an_old_script_that_knows_no_force_is_not_given_it(taking: tuple[Place, Step]) -> None:
@@ -138,7 +138,7 @@ def test_one_that_is_passed_over_is_shown_so_and_asked_about_before_the_cluster_
     def full(world: StepContext) -> CheckResult:
         return CheckResult(not room, "1.0M are free for /backup, 80M are wanted. No fresh backup is taken.")
 
-    job = replace(fresh, skip_if=full, prechecks=(), verify=None, measure=None)
+    job = replace(fresh, skip_if=full, prechecks=(), verify=None, action=replace(fresh.action, measure=None))
     human = Human(UserAnswer(Choice.STOP))
     world = FakeWorld(healthy(), FakeRunner("masternode1"))
     finished, _ = run(procedure(job, without), Journal(tmp_path), world=world, human=human)
@@ -155,7 +155,7 @@ def test_one_that_is_passed_over_is_shown_so_and_asked_about_before_the_cluster_
 
 def test_what_the_script_said_is_the_reason_why_there_is_none() -> None:
     seen = looked(placed(), found=survivors(900, 900, 900, running=frozenset({1})))
-    explain = plan(seen).step("fresh").explain
+    explain = plan(seen).step("fresh").action.explain
     assert explain is not None
     assert "not done after 15 min" in explain(124, "")
     said = explain(1, "required dependencies not found\n")

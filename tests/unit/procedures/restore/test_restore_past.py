@@ -11,7 +11,7 @@ import pytest
 from etcdtui.errors import EtcdTuiError, Forbidden, UnexpectedOutput
 from etcdtui.openshift import watches
 from etcdtui.openshift.watches import WatchResult
-from etcdtui.procedures.engine.procedure import Reporter, StepContext
+from etcdtui.procedures.engine.procedure import LocalWork, Reporter, StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.steps import final_checks as restore_end
 from etcdtui.procedures.restore.steps import report as restore_report
@@ -50,8 +50,8 @@ class Asked(Found):
 
 def listened(told: RestoreTargets, world: Asked) -> str:
     (step,) = restore_past.watch_step(told)
-    assert step.work is not None
-    found = step.work(cast(StepContext, world), cast(Reporter, Quiet()))
+    assert isinstance(step.action, LocalWork)
+    found = step.action.run(cast(StepContext, world), cast(Reporter, Quiet()))
     assert found.allowed, "it decides nothing by itself"
     world.ended["past"] = found
     return found.reason

@@ -19,14 +19,14 @@ from etcdtui.model.readings import Reading
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.restore_scripts import HostReport
 from etcdtui.procedures import registry
-from etcdtui.procedures.engine.procedure import Procedure, StepContext
+from etcdtui.procedures.engine.procedure import HostJob, Procedure, StepContext
 from etcdtui.procedures.restore import quorum_plan as restore_quorum
 from etcdtui.procedures.restore import undo_plan as restore_undo
 from etcdtui.procedures.restore.decision import QuorumDecision
 from etcdtui.procedures.restore.steps import quorum_script
 from etcdtui.procedures.restore.steps.run_script import safe_steps
 from etcdtui.procedures.restore.survey import Survey
-from etcdtui.procedures.states import Action, GateKind
+from etcdtui.procedures.states import GateKind
 from tests.procedures import FakeRunner, FakeWorld
 from tests.unit.procedures.restore.test_restore_back import member_list, status
 from tests.unit.procedures.restore.test_restore_etcd_alone import BESIDE, SCRIPT, newest, place, stopped_by
@@ -79,7 +79,7 @@ def test_the_newest_data_goes_on_and_no_backup_is_needed() -> None:
     ]
     assert keys(made).index("aside masternode3") < keys(made).index("stop etcd masternode2")
     run = made.step("restore")
-    assert run.action is Action.JOB and run.argv == ("sudo", "-n", "/usr/local/bin/quorum-restore.sh")
+    assert isinstance(run.action, HostJob) and run.argv == ("sudo", "-n", "/usr/local/bin/quorum-restore.sh")
     assert run.gate.kind is GateKind.PHRASE and run.gate.phrase == "prod goes on from masternode2"
     assert not run.skippable and all(step.duration > 0 for step in made.steps)
 
@@ -131,7 +131,10 @@ def test_a_host_without_data_has_nothing_to_be_given_up() -> None:
 
 def test_no_step_speaks_of_a_backup_from_which_nothing_is_restored() -> None:
     made = plan(seen(900, 950, 900))
-    told = {step.key: f"{step.why} {step.alternatives}".replace("etcd-backup", "") for step in made.steps}
+    told = {
+        step.key: f"{step.why} {step.verify and step.verify.alternatives}".replace("etcd-backup", "")
+        for step in made.steps
+    }
     assert [key for key, said in told.items() if "the backup" in said or "cluster-backup" in said] == []
     assert "script" not in told["safe"], "quorum-restore.sh keeps no copy"
 
@@ -253,15 +256,15 @@ def test_an_etcd_with_less_than_its_data_had_is_not_its_data(monkeypatch: pytest
     assert step.verify is not None
     world = cast(StepContext, FakeWorld(healthy(), runner))
     runner.on("endpoint", "status", out=status(cast(Any, told), revision=960))
-    assert "No data is lost" in step.verify(world).reason
+    assert "No data is lost" in step.verify.check(world).reason
     given = (
         restore_quorum._procedure("q", decided(seen(900, 950, 970), "masternode2"), ()).step("etcd").verify
     )
-    assert given is not None and "Lost: 20 revisions of masternode3." in given(world).reason
+    assert given is not None and "Lost: 20 revisions of masternode3." in given.check(world).reason
     runner.on("endpoint", "status", out=status(cast(Any, told), revision=949))
-    assert not step.verify(world).allowed and "that is not its data" in step.verify(world).reason
+    assert not step.verify.check(world).allowed and "that is not its data" in step.verify.check(world).reason
     runner.on("member", "list", out=member_list("masternode9"))
-    assert "is not itself alone" in step.verify(world).reason
+    assert "is not itself alone" in step.verify.check(world).reason
 
 
 def test_the_way_back_knows_it_and_the_hosts_own_script(newest: Place) -> None:

@@ -21,7 +21,7 @@ from etcdtui.model.backups.manifest import File
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from etcdtui.openshift.paths import Layout
-from etcdtui.procedures.engine.procedure import Reporter, Step, StepContext
+from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.restore import host_state as state
 from etcdtui.procedures.restore.decision import PODS, ChosenBackup, Master, RestoreDecision
 from etcdtui.procedures.restore.steps import run_script as restore_run
@@ -115,9 +115,7 @@ class Place:
         subprocess.run(self.step(key).argv, check=True, capture_output=True)
 
     def is_so(self, key: str) -> tuple[bool, str]:
-        check = self.step(key).verify
-        assert check is not None
-        verdict = check(self.context)
+        verdict = self.step(key).verify.check(self.context)
         return verdict.allowed, verdict.reason
 
     def stop_all(self) -> None:
@@ -363,8 +361,8 @@ class Quiet:
 
 def work(place: Place, key: str) -> tuple[bool, str]:
     step = place.step(key)
-    assert step.work is not None
-    verdict = step.work(place.context, cast(Reporter, Quiet()))
+    assert isinstance(step.action, LocalWork)
+    verdict = step.action.run(place.context, cast(Reporter, Quiet()))
     return verdict.allowed, verdict.reason
 
 

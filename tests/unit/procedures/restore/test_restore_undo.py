@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import NotAllowed
-from etcdtui.procedures.engine.procedure import Procedure, Step
+from etcdtui.procedures.engine.procedure import HostCommand, Procedure, Step
 from etcdtui.procedures.journal.reader import Entry, RunRecord, Who
 from etcdtui.procedures.move_aside import move
 from etcdtui.procedures.restore import undo_plan as restore_undo
@@ -67,7 +67,7 @@ def carry_out(place: Place, made: Procedure) -> None:
         for check in step.prechecks:
             assert check(place.context).allowed, (step.key, check(place.context).reason)
         subprocess.run(step.argv, check=True, capture_output=True)
-        assert step.verify(place.context).allowed, step.key
+        assert step.verify.check(place.context).allowed, step.key
 
 
 def old_again(host: Host) -> None:
@@ -172,7 +172,7 @@ def test_any_other_file_that_a_step_moves_returns_to_its_place(
             "Move a file",
             "",
             host=master.host,
-            argv=move((), at[master.host], told.file_aside(at[master.host])),
+            action=HostCommand(move((), at[master.host], told.file_aside(at[master.host]))),
             changes=(moved(master, at[master.host], told.file_aside(at[master.host]), what="a file"),),
         )
         for master in (told.recovery, *told.reached)

@@ -138,15 +138,15 @@ def test_where_no_quorum_was_known_that_every_etcd_runs_is_enough(tmp_path: Path
     context = cast(StepContext, hosts.world)
     step = quorum_step(before)
     assert step.verify is not None
-    verdict = step.verify(context)
+    verdict = step.verify.check(context)
     assert verdict.allowed and "no quorum, as before" in verdict.reason
     del hosts.two.paths["/etc/kubernetes/manifests/etcd-pod.yaml"]
-    assert step.verify(context).reason == "etcd on masternode2 does not run yet."
+    assert step.verify.check(context).reason == "etcd on masternode2 does not run yet."
     answers = replace(
         before, accept=(Acceptance("answers", "The cluster answers", "It does.", "take prod back"),)
     )
     had = quorum_step(answers).verify
-    assert had is not None and "No quorum yet" in had(context).reason
+    assert had is not None and "No quorum yet" in had.check(context).reason
 
 
 def test_clients_that_watched_the_restored_cluster_are_to_be_restarted(tmp_path: Path) -> None:
@@ -154,14 +154,14 @@ def test_clients_that_watched_the_restored_cluster_are_to_be_restarted(tmp_path:
     context = cast(StepContext, hosts.world)
     hosts.world.shown = healthy()
     before = replace(hosts.decided, etcd_only=True)
-    never, ran = quorum_step(before).verify, quorum_step(before, ran=True).verify
+    never, ran = quorum_step(before).verify.check, quorum_step(before, ran=True).verify.check
     assert never is not None and ran is not None and not never(context).facts
     verdict = ran(context)
     assert verdict.allowed and "Clients may still hold the state of the restored cluster" in verdict.reason
     first, *others = verdict.facts[NEXT_STEPS]
     assert "sudo crictl stop" in first, "the API servers were not stopped with etcd"
     assert any("systemctl restart kubelet" in one for one in others)
-    verdict = cast(Any, quorum_step(hosts.decided, ran=True).verify)(context)
+    verdict = cast(Any, quorum_step(hosts.decided, ran=True).verify).check(context)
     assert not any("crictl" in one for one in verdict.facts[NEXT_STEPS])
 
 

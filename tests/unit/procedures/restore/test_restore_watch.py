@@ -63,16 +63,18 @@ def test_silence_outside_of_a_wait_is_told_with_what_lies_where(place: Place) ->
 
 def test_the_restore_step_is_watched(place: Place) -> None:
     (step,) = [s for s in run_steps(place.decided) if s.key == "restore"]
-    assert step.watch is not None
+    assert step.action.watch is not None
 
 
 def test_the_other_scripts_are_watched_too_and_called_by_their_names(place: Place) -> None:
     newest = newest_plan()
     steps = [s for s in newest.steps if s.argv[-1:] == ("/usr/local/bin/disable-etcd.sh",)]
-    assert len(steps) == 2 and all(s.usual_seconds and "crictl stop" in s.alternatives for s in steps)
+    assert len(steps) == 2 and all(
+        s.verify.usual_seconds and "crictl stop" in s.verify.alternatives for s in steps
+    )
     for step in (*steps, quorum_plan(survivors_seen(900, 950, 900)).step("restore")):
-        assert step.watch is not None
-        found = step.watch(place.context, "", 300.0)
+        assert step.action.watch is not None
+        found = step.action.watch(place.context, "", 300.0)
         assert f"{step.argv[-1].rpartition('/')[2]} on {step.host} has printed nothing" in found.alarm
         assert "To undo it: " in found.alarm
 

@@ -14,7 +14,7 @@ from etcdtui.etcd.snapshot.contents import Contents
 from etcdtui.model.cluster.platform import OPERATORS, OperatorFacts, PodFacts
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.readings import Reading
-from etcdtui.procedures.engine.procedure import NEXT_STEPS, Gate, Reporter, Step, StepContext
+from etcdtui.procedures.engine.procedure import NEXT_STEPS, Gate, LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import Acceptance, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.steps import check_etcd as restore_etcd
 from etcdtui.procedures.restore.steps import check_keys as restore_keys
@@ -43,9 +43,9 @@ def asked(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> tuple[RestoreDecis
 
 
 def work(step: Step, world: FakeWorld) -> tuple[CheckResult, list[str]]:
-    assert step.work is not None
+    assert isinstance(step.action, LocalWork)
     quiet = Quiet()
-    return step.work(cast(StepContext, world), cast(Reporter, quiet)), quiet.said
+    return step.action.run(cast(StepContext, world), cast(Reporter, quiet)), quiet.said
 
 
 # -- sampled keys
@@ -195,12 +195,12 @@ def test_a_cluster_of_one_voter_is_whole_as_far_as_it_goes_while_the_other_hosts
     runner.on("alarm", out=json.dumps({"header": {}}))
     (step,) = [s for s in restore_end.end_steps(told) if s.key == "whole"]
     assert step.verify is not None
-    verdict = step.verify(cast(StepContext, world))
+    verdict = step.verify.check(cast(StepContext, world))
     assert verdict.allowed, verdict.reason
     assert "the control plane has 3 nodes" in verdict.reason
     everybody = replace(told, others=tuple(replace(one, reached=True) for one in told.others))
     (step,) = [s for s in restore_end.end_steps(everybody) if s.key == "whole"]
-    assert step.verify is not None and not step.verify(cast(StepContext, world)).allowed
+    assert step.verify is not None and not step.verify.check(cast(StepContext, world)).allowed
 
 
 def test_an_operator_that_misses_a_host_that_is_off_holds_nothing_up() -> None:

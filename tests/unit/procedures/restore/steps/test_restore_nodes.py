@@ -23,7 +23,7 @@ from etcdtui.procedures.states import Choice, Ending
 from etcdtui.ui.procedure.banner import banner
 from etcdtui.ui.procedure.facts import facts
 from etcdtui.ui.procedure.run_state import ShownRun
-from tests.procedures import FakeWorld, Human, procedure, run
+from tests.procedures import FakeWorld, Human, limit_patience, procedure, run
 from tests.replacing import FakeApi
 from tests.unit.procedures.node_csrs.test_replace_csrs import asked
 from tests.unit.procedures.restore.test_restore_back import decided
@@ -65,7 +65,7 @@ def requests() -> Step:
 
 
 def quick() -> tuple[Step, ...]:
-    return tuple(replace(s, verify_timeout=0.2) for s in node_steps(decided()))
+    return tuple(limit_patience(s, 0.2) for s in node_steps(decided()))
 
 
 def test_a_known_node_is_let_in_after_a_yes_and_the_stranger_is_named_and_left_alone(

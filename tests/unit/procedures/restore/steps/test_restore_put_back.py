@@ -10,9 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.procedures.engine.procedure import Step
+from etcdtui.procedures.engine.procedure import HostJob, Step
 from etcdtui.procedures.restore.steps.move_back import part_of, put_back
-from etcdtui.procedures.states import Action
 from tests.unit.procedures.restore.test_restore_steps import Place, place
 from tests.unit.procedures.restore.test_restore_undo import mark, undo
 
@@ -49,7 +48,7 @@ def run(step: Step) -> subprocess.CompletedProcess[str]:
 
 
 def verdict(place: Place, step: Step) -> tuple[bool, str]:
-    assert step.already_done is not None and step.already_done is step.verify
+    assert step.already_done is not None and step.already_done is step.verify.check
     told = step.already_done(place.context)
     return told.allowed, told.reason
 
@@ -67,7 +66,7 @@ def test_data_of_another_filesystem_is_copied_beside_and_then_given_its_name(
 ) -> None:
     kept = kept_in(elsewhere)
     step = data_step(place, kept)
-    assert step.action is Action.JOB and not verdict(place, step)[0]
+    assert isinstance(step.action, HostJob) and not verdict(place, step)[0]
     assert "copying" in run(step).stdout
     assert verdict(place, step)[0] and (empty / "snap" / "db").read_bytes() == DB
     assert not kept.exists() and (elsewhere / "member.put-back" / "snap" / "db").read_bytes() == DB

@@ -107,7 +107,7 @@ def test_an_api_server_without_a_manifest_is_not_waited_for_in_silence(place: Pl
     place.runs("etcd")
     step = next(s for s in restore_back.back_steps(place.decided) if s.key == "api")
     assert step.verify is not None
-    said = step.verify(cast(StepContext, place.world)).reason
+    said = step.verify.check(cast(StepContext, place.world)).reason
     assert said == (
         f"kube-apiserver on masternode1 does not run: there is no {manifest(place, 'kube-apiserver')}."
     )
