@@ -14,6 +14,7 @@ class Refusal(StrEnum):
     NO_QUORUM = "no-quorum"
     QUORUM_AT_RISK = "quorum-at-risk"
     STALE_DATA = "stale-data"
+    NO_TIME_SERVER = "no-time-server"
     NEEDS_SSH = "needs-ssh"
     UPDATE_RUNNING = "update-running"
     FILE_CHANGED = "file-changed"

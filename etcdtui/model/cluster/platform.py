@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Final
+from typing import Final, Literal
 
 from etcdtui.model.backups.host_files import FoundFile
 from etcdtui.model.backups.time_taken import ASTRAY, HostClock
@@ -44,6 +44,7 @@ class Certificate:
     not_after: float
 
 
+CLOCK_LIMIT: Final = 1.0  # seconds; from this difference etcd warns about a peer's clock
 UNHEARD: Final = 3 * 3600.0
 """Seconds without a measurement after which a time server counts as lost; chrony polls every 17 min."""
 
@@ -53,16 +54,24 @@ class TimeSource:
     """The time server that a host's clock follows, empty without one.
 
     ``offset``: host clock minus the server's; ``silent``: time since the last measurement, both in seconds.
+    ``instead``: what the host is set up to follow instead of a server. ``disabled``: chronyd must not run.
     """
 
     server: str = ""
     offset: float | None = None
     silent: float | None = None
+    instead: Literal["", "PTP", "local"] = ""  # local: its own clock, which it serves to the others
+    disabled: bool = False
 
     @property
     def lost(self) -> bool:
         """Whether the clock runs free: it drifts, mostly by a second within a day or two."""
-        return not self.server or (self.silent is not None and self.silent > UNHEARD)
+        return (self.silent or 0) > UNHEARD if self.server else not self.instead
+
+    @property
+    def without_chrony(self) -> bool:
+        """Whether the host is set up without chrony, which must not be started there."""
+        return self.instead == "PTP" or (self.disabled and not self.server)
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,6 +104,12 @@ class HostFacts:
     # digest of file names and times in the searched folders; constant while nothing changes
     changes: str = ""
     time_source: TimeSource | None = None  # None without chrony
+    clock_error: float = 0.0  # seconds by which ``clock_offset`` may be wrong after a slow answer
+
+    def shows_time(self, offset: float, error: float, limit: float = CLOCK_LIMIT) -> bool:
+        """Whether its clock may agree with one that is ``offset`` seconds off, give or take ``error``."""
+        own = self.clock_offset
+        return own is not None and abs(own - offset) <= limit + error + self.clock_error
 
     @property
     def arbiter(self) -> bool:

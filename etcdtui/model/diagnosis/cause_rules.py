@@ -11,6 +11,7 @@ from etcdtui.model.advice.member_return import LAGGING
 from etcdtui.model.advice.surplus_member import surplus
 from etcdtui.model.cluster.health import Level, MemberState, in_words
 from etcdtui.model.cluster.latency import COMMIT_ALERT, FSYNC_ALERT
+from etcdtui.model.cluster.platform import CLOCK_LIMIT
 from etcdtui.model.diagnosis import early_rules as early
 from etcdtui.model.diagnosis import unreachable_rules as silence
 from etcdtui.model.diagnosis.causes import START_WITHOUT_API, Advice, Cause, Diagnosis, Sure
@@ -20,8 +21,6 @@ from etcdtui.model.diagnosis.unreachable_rules import seen_by
 from etcdtui.model.diagnosis.unread_host_rules import diagnose_unread_host
 from etcdtui.model.problems import Fault
 from etcdtui.text import age, listed, milliseconds
-
-CLOCK_LIMIT = 1.0  # seconds; from this difference etcd warns about a peer's clock
 
 # openssl's error codes for invalid certificates
 _BY_CODE = {9: Cause.NOT_YET_VALID, 10: Cause.EXPIRED, 62: Cause.MISNAMED, 64: Cause.MISNAMED}
@@ -224,19 +223,17 @@ def _diagnose_kubelet(e: Evidence) -> Diagnosis | None:
 
 
 def clock(e: Evidence) -> Diagnosis | None:
-    offset = e.clock_offset
+    offset, error = e.clock
     if offset is None or abs(offset) <= CLOCK_LIMIT:
         return None
-    others = [
-        h.facts.value.clock_offset
-        for h in e.view.hosts
-        if h is not e.row.host and h.facts.value is not None and h.facts.value.clock_offset is not None
-    ]
-    beside = sum(1 for other in others if abs(offset - other) <= CLOCK_LIMIT)
-    if others and beside == len(others):
+    seen = [h.facts.value for h in e.view.hosts if h is not e.row.host and h.facts.value is not None]
+    others = [facts.clock_offset for facts in seen if facts.clock_offset is not None]
+    if others and sum(facts.shows_time(offset, error) for facts in seen) == len(others):
         return None  # if all hosts agree, the local clock is wrong
     way = "ahead" if offset > 0 else "behind"
-    because = [f"{offset:+z.1f} s compared with this machine"]
+    because = [
+        f"{offset:+z.1f} s compared with this machine{f', give or take {error:.1f} s' if error else ''}"
+    ]
     because += [f"the other hosts: {listed([f'{other:+z.1f} s' for other in others])}"] if others else []
     sure = Sure.CERTAIN if others else Sure.LIKELY
     what = f"clock of {e.name}'s host is {abs(offset):.0f} s {way}"

@@ -51,4 +51,7 @@ def drifting_clock(e: Evidence) -> Diagnosis | None:
         else "chrony has none"
     )
     what = f"clock of {e.name}'s host drifts: it follows no time server"
+    if source.without_chrony:
+        because = ("chronyd is disabled, and PTP's phc2sys does not run",)
+        return Diagnosis(Cause.CLOCK_ALONE, what, because, Sure.CERTAIN, "Repair PTP, or enable chronyd", "")
     return Diagnosis(Cause.CLOCK_ALONE, what, (heard,), Sure.CERTAIN)

@@ -175,13 +175,17 @@ class Evidence:
         return any(n.name in named for n in facts.nodes)
 
     @property
+    def clock(self) -> tuple[float | None, float]:
+        """The host's clock minus the local clock, and by how much that may be wrong, in seconds."""
+        readings = (self.probe.own, self.row.host.facts.value if self.row.host else None)
+        known = (
+            (one.clock_offset, one.clock_error) for one in readings if one and one.clock_offset is not None
+        )
+        return next(known, (None, 0.0))
+
+    @property
     def clock_offset(self) -> float | None:
-        """The host's clock minus the local clock, in seconds."""
-        own = self.probe.own
-        if own is not None and own.clock_offset is not None:
-            return own.clock_offset
-        facts = self.row.host.facts.value if self.row.host else None
-        return facts.clock_offset if facts else None
+        return self.clock[0]
 
     @property
     def time_source(self) -> TimeSource | None:

@@ -9,7 +9,7 @@ from enum import StrEnum
 from etcdtui.model.advice.member_return import LAGGING
 from etcdtui.model.cluster.health import MemberState
 from etcdtui.model.cluster.latency import COMMIT_ADVICE, COMMIT_ALERT, FSYNC_ADVICE, FSYNC_ALERT
-from etcdtui.model.diagnosis.cause_rules import CLOCK_LIMIT
+from etcdtui.model.cluster.platform import CLOCK_LIMIT
 from etcdtui.model.diagnosis.evidence import Evidence, hosts_of
 from etcdtui.model.diagnosis.probe import Try
 from etcdtui.model.problems import Fault

@@ -142,6 +142,7 @@ class HostSeen:
     disk: DiskSpace | None = None
     load: float | None = None  # runnable processes for each processor, averaged over a minute
     time_source: TimeSource | None = None  # None without chrony
+    clock_error: float = 0.0  # seconds by which ``clock_offset`` may be wrong after a slow answer
     whole: bool = True  # False: seen from etcd's pod, which shows neither processes nor services
 
     @property

@@ -10,7 +10,7 @@ from etcdtui.model.advice.certificate_expiry import DAYS, secret_of
 from etcdtui.model.advice.disk_room import DiskRoom, room_of
 from etcdtui.model.advice.growth_rate import GrowthRate
 from etcdtui.model.cluster.health import ClusterHealth, not_in_cluster
-from etcdtui.model.cluster.platform import Certificate, HostFacts
+from etcdtui.model.cluster.platform import CLOCK_LIMIT, Certificate, HostFacts
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.findings.codes import Code
@@ -29,7 +29,6 @@ from etcdtui.model.problems import ACCESS, Fault
 from etcdtui.model.write_keys import WriteKey
 
 EXACTLY = 600.0  # clock differences up to this many seconds are shown in seconds
-CLOCK_SECONDS = 1.0  # etcd warns of "high clock drift" from 1 s
 KEY_FAULTS = frozenset({Fault.HOST_KEY, Fault.OTHER_HOST})  # each host key needs its own decision
 
 
@@ -206,9 +205,11 @@ def _clock(
     view: ClusterView, host: HostView, facts: HostFacts, members: Sequence[Member]
 ) -> Iterator[Finding]:
     off, source = facts.clock_offset, facts.time_source
-    if off is not None and abs(off) > CLOCK_SECONDS:
+    by_hand = "Check PTP there: chrony does not set this clock." if source and source.without_chrony else ""
+    if off is not None and abs(off) > CLOCK_LIMIT:
         told = f"{abs(off):.0f} s" if abs(off) < EXACTLY else text.age(abs(off))
-        if ours_is_off(view, off):
+        told = f"about {told}" if facts.clock_error else told
+        if ours_is_off(view, facts):
             yield Finding(  # the same for all hosts, so only one remains
                 Code.LOCAL_CLOCK_OFF,
                 "clock-here",
@@ -224,7 +225,8 @@ def _clock(
             Severity.WARNING,
             f"{host.name}: clock is {told} {'ahead' if off > 0 else 'behind'}.",
             "Compared with this machine. Certificates and leases depend on the time.",
-            _repair(view, members, "set it by its time server", "Check chronyc tracking on the host."),
+            by_hand
+            or _repair(view, members, "set it by its time server", "Check chronyc tracking on the host."),
             host.name,
             member_id=members[0].id if members else None,
         )
@@ -238,17 +240,19 @@ def _clock(
             Severity.WARNING,
             f"{host.name}: clock {has}.",
             "It drifts by about a second in a day or two. From one second on etcd warns.",
-            _repair(view, members, "start chrony, or see why", "Check chronyc sources -v on the host."),
+            by_hand
+            or _repair(view, members, "start chrony, or see why", "Check chronyc sources -v on the host."),
             host.name,
             member_id=members[0].id if members else None,
         )
 
 
-def ours_is_off(view: ClusterView, offset: float) -> bool:
-    """All hosts agree, and this machine does not."""
-    told = [h.facts.value.clock_offset for h in view.hosts if h.facts.value]
-    known = [one for one in told if one is not None]
-    return len(known) > 1 and all(abs(one - offset) <= CLOCK_SECONDS for one in known)
+def ours_is_off(view: ClusterView, facts: HostFacts) -> bool:
+    """All hosts agree with this one, and this machine does not."""
+    known = [h.facts.value for h in view.hosts if h.facts.value and h.facts.value.clock_offset is not None]
+    return len(known) > 1 and all(
+        one.shows_time(facts.clock_offset or 0.0, facts.clock_error) for one in known
+    )
 
 
 def _certificates(

@@ -5,6 +5,7 @@ from __future__ import annotations
 import calendar
 import re
 import time
+from typing import Final
 
 from etcdtui.model.cluster.platform import TimeSource
 from etcdtui.openshift.paths import Layout
@@ -13,7 +14,7 @@ from etcdtui.text import age, clean
 UNIT = "chronyd.service"
 _OFF = re.compile(r"([\d.]{1,30}) seconds (fast|slow)")
 _SOURCE = re.compile(r"([0-9A-F]{8}) \((.*)\)")
-_NOBODY = ("00000000", "7F7F0101")  # no source yet; the host's own clock
+_NONE, _LOCAL = "00000000", "7F7F0101"  # reference IDs: no source yet; the host's own clock
 _HEARD = "%a %b %d %H:%M:%S %Y"
 
 
@@ -31,13 +32,14 @@ def restart(layout: Layout) -> tuple[str, ...]:
 
 
 def parse_tracking(text: str, now: float | None = None) -> TimeSource:
-    """Parse ``chronyc tracking``, read at ``now`` by the host's clock; invalid values are skipped."""
+    """Parse what ``look/chrony.sh`` printed at ``now`` by the host's clock; invalid values are skipped."""
     fields = dict(
         (key.strip(), value.strip()) for key, _, value in (line.partition(":") for line in text.splitlines())
     )
     source, off = _SOURCE.match(fields.get("Reference ID", "")), _OFF.match(fields.get("System time", ""))
     synchronised = fields.get("Leap status", "") != "Not synchronised"
-    name = clean(source[2] or source[1], 100) if source and source[1] not in _NOBODY and synchronised else ""
+    reference = source[1] if source and synchronised else _NONE
+    name = clean(source[2] or reference, 100) if source and reference not in (_NONE, _LOCAL) else ""
     try:
         offset = float(off[1]) * (1 if off[2] == "fast" else -1) if off else None
     except ValueError:
@@ -47,13 +49,15 @@ def parse_tracking(text: str, now: float | None = None) -> TimeSource:
     except ValueError:
         heard = None
     silent = max(0.0, now - heard) if name and now is not None and heard is not None else None
-    return TimeSource(name, offset, silent)
+    disabled = fields.get("Unit", "").startswith(("disabled", "masked"))
+    instead: Final = "PTP" if "phc2sys" in fields else "local" if reference == _LOCAL else ""
+    return TimeSource(name, offset, silent, instead, disabled)
 
 
 def in_words(source: TimeSource) -> str:
     """What sets the clock, as a clause."""
     if not source.server:
-        return "chrony has no time server"
+        return "chrony follows its own clock" if source.instead == "local" else "chrony has no time server"
     if source.lost:
         return f"chrony has not heard {source.server} for {age(source.silent)}"
     off = "" if source.offset is None else f", {abs(source.offset):.1f} s off"

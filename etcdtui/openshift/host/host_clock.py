@@ -11,8 +11,10 @@ import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from etcdtui.model.cluster.platform import CLOCK_LIMIT
+
 _ZONE = re.compile(r"([+-])(\d\d)([0-5]\d)\Z")
-VAGUE = 1.5  # maximum seconds between the two limits for a usable result
+VAGUE = 1.5  # seconds between the two limits up to which their middle counts as exact
 _DATE = re.compile(r"(\d{9,12})(?:\.(\d{1,9}))?\Z")
 
 
@@ -43,15 +45,19 @@ def utc_offset(zone: str) -> int | None:
     return -seconds if match[1] == "-" else seconds
 
 
-def offset(first: Iterable[str], last: Iterable[str], asked: Asked | None) -> float | None:
-    """Host clock minus local clock in seconds; None if it is less accurate than ``VAGUE``.
+def measure(first: Iterable[str], last: Iterable[str], asked: Asked | None) -> tuple[float | None, float]:
+    """Host clock minus local clock, and by how much that may be wrong, in seconds. Of a slow answer the
+    offset is None unless the clock is wrong by both limits.
 
     ``first`` and ``last``: output lines with the times at the start and end of the script.
     """
     began, ended = first_time(first), first_time(last)
     if began is None or asked is None:
-        return None
+        return None, 0.0
     most = began - asked.began
     least = (began if ended is None else ended) - asked.ended
-    # They are far apart in the wrong order if the local clock was set back meanwhile.
-    return (least + most) / 2 if abs(most - least) <= VAGUE else None
+    middle, error = (least + most) / 2, (most - least) / 2
+    if abs(most - least) <= VAGUE:
+        return middle, 0.0
+    # The limits are in the wrong order if the local clock was set back meanwhile.
+    return (middle, error) if 0 < error < abs(middle) - CLOCK_LIMIT else (None, 0.0)

@@ -125,9 +125,11 @@ def parse_look(stdout: bytes | str, asked: host_clock.Asked, host: str = "") -> 
     hostname = _one(sections, "hostname")
     backups = _one(sections, "backups")
     running = _jobs(sections.get("job", ()))
+    offset, error = host_clock.measure(sections.get("date", ()), sections.get("ended", ()), asked)
     return HostFacts(
         hostname=hostname,
-        clock_offset=host_clock.offset(sections.get("date", ()), sections.get("ended", ()), asked),
+        clock_offset=offset,
+        clock_error=error,
         utc_offset=host_clock.utc_offset(_one(sections, "zone")),
         time_source=time_source(sections),
         data_disk=_disk(sections, "data"),
@@ -164,13 +166,15 @@ def parse_glance(
         return None
     running = _jobs(sections.get("job", ()))
     free = {disk.path: disk.free for disk in map(disk_space, sections.get("df", ())) if disk}
+    offset, error = host_clock.measure(sections.get("date", ()), (), asked)
 
     def now(disk: DiskSpace | None) -> DiskSpace | None:
         return replace(disk, free=free.get(disk.path, disk.free)) if disk else None
 
     return replace(
         before,
-        clock_offset=host_clock.offset(sections.get("date", ()), (), asked),
+        clock_offset=offset,
+        clock_error=error,
         time_source=time_source(sections),
         utc_offset=host_clock.utc_offset(_one(sections, "zone")),
         data_disk=now(before.data_disk),

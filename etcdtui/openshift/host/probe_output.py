@@ -70,10 +70,12 @@ def parse_member(stdout: bytes, host: str, layout: Layout, asked: host_clock.Ask
     sections = by_word(lines[:split])
     date = host_clock.first_time(sections.get("date", ()))
     units = dict(line.partition("=")[::2] for line in sections.get("unit", ()))
+    offset, error = host_clock.measure(sections.get("date", ()), by_word(lines).get("ended", ()), asked)
     return HostSeen(
         name=host,
         hostname=clean(_one(sections, "hostname"), 100),
-        clock_offset=host_clock.offset(sections.get("date", ()), by_word(lines).get("ended", ()), asked),
+        clock_offset=offset,
+        clock_error=error,
         time_source=time_source(sections),
         manifest={"yes": True, "no": False}.get(_one(sections, "manifest")),
         manifest_path=f"{layout.at(layout.manifests)}/{MANIFEST}",

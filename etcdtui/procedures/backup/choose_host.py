@@ -199,7 +199,7 @@ def assess(view: ClusterView, host: HostView, layout: Layout, need: int) -> Cand
         return Unfit(f"the files on {host.name} are unknown now{reason}")
     offset = facts.clock_offset
     if offset is not None and abs(offset) > CLOCK:
-        if ours_is_off(view, offset):
+        if ours_is_off(view, facts):
             way = "behind" if offset > 0 else "ahead"
             return Unfit(f"this machine's clock is {age(abs(offset))} {way}, and backup ages depend on it")
         return Unfit(

@@ -23,24 +23,34 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.repair import member_checks as checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import clean
+from etcdtui.refusals import Refusal
 
 RIGHT = 60.0  # seconds until the clock must be correct
 
 
 def decide(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> RepairDecision:
-    """Step the clock if chrony has a time server; start chrony if it is not running. Raises NotAllowed."""
-    done = world.runner(decided.host).run(chrony.tracking(decided.layout), timeout=checks.ASK)
-    if not done.ok:
-        reason = clean(last_words(done.err() or done.out()), 200)
-        platform = {"chrony": f"chrony does not answer: {reason or 'no reason given'}", "stopped": True}
-        return replace(decided, argv=chrony.restart(decided.layout), platform=platform)
-    source = probe.own.time_source if probe.own and probe.own.time_source else None
-    tracking = source or chrony.parse_tracking(done.out())
-    if tracking.lost:
+    """Step the clock if chrony has a time server; start chrony if it should run. Raises NotAllowed."""
+    host, source = decided.host, probe.own.time_source if probe.own else None
+    if source is not None and source.without_chrony:
+        why = "PTP sets the clock" if source.instead == "PTP" else "chronyd is disabled"
         raise NotAllowed(
-            f"{decided.what}. {decided.host} has no time server to set it by: {chrony.in_words(tracking)}.",
+            f"{decided.what}. On {host} {why}: chrony would work against that set-up.",
+            "Check PTP: oc get pods -n openshift-ptp. Without PTP: sudo systemctl enable --now chronyd",
+            code=Refusal.NO_TIME_SERVER,
+        )
+    done = world.runner(host).run(chrony.tracking(decided.layout), timeout=checks.ASK)
+    if not done.ok and source is not None:  # else it is not known whether chronyd is disabled
+        platform = {
+            "chrony": f"chrony does not answer: {last_words(done.out()) or done.reason}",
+            "stopped": True,
+        }
+        return replace(decided, argv=chrony.restart(decided.layout), platform=platform)
+    tracking = source or chrony.parse_tracking(done.out())
+    if tracking.lost or not tracking.server:
+        raise NotAllowed(
+            f"{decided.what}. {host} has no time server to set it by: {chrony.in_words(tracking)}.",
             "See which it asks: chronyc sources -v. Repair the way to one of them, then plan this again.",
+            code=Refusal.NO_TIME_SERVER,
         )
     return replace(
         decided, argv=chrony.step_clock(decided.layout), platform={"chrony": chrony.in_words(tracking)}

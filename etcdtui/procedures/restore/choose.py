@@ -266,12 +266,12 @@ def fit(view: ClusterView, host: HostView, report: HostReport, sizes: tuple[int,
 def _clock_off(view: ClusterView, host: HostView) -> float | None:
     """Seconds by which its clock is wrong; None if it is right. Where most other hosts agree with it, or none
     tells, the clock of this machine may be the wrong one, on which a restore does not depend."""
-    offset = host.facts.value.clock_offset if host.facts.value else None
-    told = (h.facts.value.clock_offset for h in view.hosts if h.facts.value and h.name != host.name)
-    others = [one for one in told if one is not None]
-    if offset is None or abs(offset) <= CLOCK:
+    facts = host.facts.value
+    if facts is None or (offset := facts.clock_offset) is None or facts.shows_time(0.0, 0.0, CLOCK):
         return None
-    beside = sum(abs(one - offset) <= CLOCK for one in others)
+    told = (h.facts.value for h in view.hosts if h.name != host.name)
+    others = [one for one in told if one and one.clock_offset is not None]
+    beside = sum(one.shows_time(offset, facts.clock_error, CLOCK) for one in others)
     return offset if 2 * beside < len(others) else None
 
 

@@ -6,6 +6,7 @@
 . ../jobs/state.sh
 . ../locks/stamp.sh
 . ./changes.sh
+. ./chrony.sh
 . ./working.sh
 
 manifests=$1 host=$2 script=$3 backups=$4 also=$5 jobs=$6
@@ -14,8 +15,6 @@ printf 'etcdtui glance\nchanges '
 changes
 date '+date %s.%N%ndate %s%nzone %z'
 [ $# -eq 0 ] || df -Pk "$@" 2>/dev/null | while read -r line; do printf 'df %s\n' "$line"; done
-if have chronyc; then
-  timeout -k 1 2 chronyc -n tracking 2>&1 | while read -r line; do printf 'chrony %s\n' "$line"; done
-fi
+chrony 2
 working
 printf 'end\n'

@@ -6,6 +6,7 @@
 . ../locks/stamp.sh
 . ../common/mount.sh
 . ./changes.sh
+. ./chrony.sh
 . ./working.sh
 
 data=$1 backups=$2 manifests=$3 host=$4 script=$5 jobs=$6 tools=$7 node=$8 most=$9
@@ -14,7 +15,7 @@ printf 'etcdtui look\n'
 changes | told changes
 { date +%s.%N; date +%s; } | told date
 date +%z | told zone
-if have chronyc; then timeout -k 1 2 chronyc -n tracking 2>&1 | head -n 20 | told chrony; fi
+chrony 2
 name | head -n 1 | told hostname
 for one in data backups; do
   case $one in data) folder=$(near "$data");; *) folder=$(near "$backups");; esac

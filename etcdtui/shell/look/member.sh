@@ -4,11 +4,12 @@
 # end with old lines.
 
 . ./common.sh
+. ./chrony.sh
 
 limit=$1 manifest=$2 data=$3 lines=$4 tail=$5
 printf 'etcdtui member\n'
 { date +%s.%N; date +%s; } | told date
-if have chronyc; then timeout -k 1 "$limit" chronyc -n tracking 2>&1 | head -n 20 | told chrony; fi
+chrony "$limit"
 name | head -n 1 | told hostname
 if [ -f "$manifest" ]; then printf 'manifest yes\n'; else printf 'manifest no\n'; fi
 { cut -d ' ' -f 1 /proc/loadavg && getconf _NPROCESSORS_ONLN; } 2>/dev/null | told load

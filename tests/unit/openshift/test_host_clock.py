@@ -6,10 +6,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdtui.openshift.host.host_clock import VAGUE, Asked, first_time, offset
+from etcdtui.openshift.host.host_clock import VAGUE, Asked, first_time, measure
 
 SECONDS = st.floats(0, 20)
 OURS = 1_790_000_000.0
+
+
+def offset(first: list[str], last: list[str], asked: Asked | None) -> float | None:
+    return measure(first, last, asked)[0]
 
 
 def lines(at: float) -> list[str]:
@@ -21,11 +25,14 @@ def test_it_is_right_to_half_of_the_way_or_unknown(
     ahead: float, way: float, script: float, back: float
 ) -> None:
     began = OURS + way
-    found = offset(lines(began + ahead), lines(began + script + ahead), Asked(OURS, began + script + back))
+    found, error = measure(
+        lines(began + ahead), lines(began + script + ahead), Asked(OURS, began + script + back)
+    )
     if found is None:
-        assert way + back > VAGUE - 1e-4
+        assert way + back > VAGUE - 1e-4 and abs(ahead) <= way + back + 1 + 1e-4
     else:
-        assert way + back <= VAGUE + 1e-4
+        assert way + back <= VAGUE + 1e-4 or abs(ahead) > 1 - 1e-4, "a slow way blames no right clock"
+        assert abs(found - ahead) <= (error or VAGUE / 2) + 1e-4
         assert found == pytest.approx(ahead, abs=(way + back) / 2 + 1e-4)
 
 
@@ -35,7 +42,8 @@ def test_a_long_script_does_not_make_it_vague() -> None:
 
 def test_an_answer_that_was_cut_counts_by_all_it_took() -> None:
     assert offset(["1790000090.2"], [], Asked(OURS, OURS + 0.4)) == pytest.approx(90.0)
-    assert offset(["1790000090.2"], [], Asked(OURS, OURS + 4.4)) is None
+    assert measure(["1790000090.2"], [], Asked(OURS, OURS + 4.4)) == pytest.approx((88.0, 2.2))
+    assert offset(["1790000004.2"], [], Asked(OURS, OURS + 4.4)) is None
 
 
 def test_who_cannot_tell_fractions_means_the_middle_of_a_second() -> None:

@@ -304,6 +304,27 @@ class TestLook:
         assert {found.directory for found in join(facts.backups)} == set(folders)
         assert Layout(backups="/home/core/assets/backup").searched == ("/home/core/assets/backup",)
 
+    @pytest.mark.parametrize(
+        ("tracking", "unit", "ptp", "lost", "without_chrony"),
+        [
+            ("506 Cannot talk to daemon", "disabled", True, False, True),
+            ("506 Cannot talk to daemon", "masked", False, True, True),
+            ("506 Cannot talk to daemon", "enabled", False, True, False),
+            ("Reference ID : 7F7F0101 ()\nLeap status : Normal", "enabled", False, False, False),
+            ("Reference ID : 00000000 ()\nLeap status : Not synchronised", "enabled", False, True, False),
+        ],
+    )
+    def test_clock_under_ptp_or_a_local_reference_is_not_lost(
+        self, master: Master, tracking: str, unit: str, ptp: bool, lost: bool, without_chrony: bool
+    ) -> None:
+        master.standin("chronyc", f"echo '{tracking}'")
+        master.standin("systemctl", f"echo {unit}")
+        master.standin("pgrep", '[ "$2" = phc2sys ]' if ptp else "false")
+        whole = self.look(master)
+        assert (whole.time_source.lost, whole.time_source.without_chrony) == (lost, without_chrony)
+        glanced = master.run(openshift.glance_script(master.layout, whole)).stdout
+        assert openshift.parse_glance(glanced, Asked(0, 0), whole).time_source == whole.time_source
+
     def test_a_glance_tells_what_changes_by_itself(self, master: Master) -> None:
         master.write(f"{master.layout.jobs}/backup-1/start", "1789999999\n")
         master.write(f"{master.layout.jobs}/backup-1/rc", "0 1\n")

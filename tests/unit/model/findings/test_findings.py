@@ -386,6 +386,27 @@ def test_a_clock_on_which_all_hosts_agree_is_right() -> None:
     assert one(alone, "clock").next_step == "F on masternode1: set it by its time server."
 
 
+def codes(view: ClusterView, *wanted: Code) -> list[Code]:
+    return [finding.code for finding in found(view) if finding.code in wanted]
+
+
+CLOCKS = (Code.CLOCK_OFF, Code.LOCAL_CLOCK_OFF, Code.NO_TIME_SERVER)
+
+
+@pytest.mark.parametrize("source", [TimeSource(instead="PTP", disabled=True), TimeSource(instead="local")])
+def test_clock_without_a_server_by_design_is_a_finding_only_when_it_is_off(source: TimeSource) -> None:
+    assert not codes(healthy(hosts=(changed(1, time_source=source), host(2))), *CLOCKS)
+    off = changed(1, time_source=source, clock_offset=9.0)
+    assert codes(healthy(hosts=(off, host(2))), *CLOCKS) == [Code.CLOCK_OFF]
+
+
+def test_slow_host_agrees_with_the_others_within_its_round_trip() -> None:
+    slow = changed(1, clock_offset=-32.0, clock_error=2.5)
+    assert codes(healthy(hosts=(slow, host(2), host(3))), *CLOCKS) == [Code.CLOCK_OFF]
+    others = (changed(n, clock_offset=-30.0) for n in (2, 3))
+    assert codes(healthy(hosts=(slow, *others)), *CLOCKS) == [Code.LOCAL_CLOCK_OFF]
+
+
 def test_certificates_that_expire_together_are_one_finding() -> None:
     names = ("peer", "serving", "serving-metrics")
     ends = tuple(

@@ -21,6 +21,7 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.repair import defragment_plan, member_plan, nospace_plan
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.states import Choice, Ending, StepState
+from etcdtui.refusals import Refusal
 from tests.procedures import FakeRunner, FakeWorld, Human, go, plan_of, run
 from tests.views import MIB, NOW, endpoint, gone, healthy, with_endpoints
 
@@ -219,3 +220,17 @@ def test_after_an_outage_of_the_api_a_certificate_is_renewed_only_if_all_others_
     finished, _ = run(replace(made, locks=False), Journal(tmp_path), human=human, world=world)
     assert finished.ending is Ending.STOPPED and "masternode2 is down" in finished.sentence
     assert api.changed == []
+
+
+@pytest.mark.parametrize(
+    "own",
+    [
+        replace(FINE, time_source=TimeSource(disabled=True)),
+        replace(FINE, clock_offset=90.0, time_source=TimeSource(disabled=True)),
+        replace(FINE, clock_offset=90.0, time_source=TimeSource(instead="PTP")),
+    ],
+)
+def test_chronyd_is_not_started_where_it_is_disabled_or_ptp_runs(own: HostSeen) -> None:
+    with pytest.raises(NotAllowed) as refused:
+        planned(World(Ailment(own, endpoint(3))))
+    assert refused.value.code is Refusal.NO_TIME_SERVER
