@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-import base64
 import contextlib
-import hashlib
 import select
 import ssl
 from collections import deque
 from email.message import Message
 from http import HTTPStatus
 
-from etcdtui.lab.api.websocket_frames import FrameParser, Opcode, encode
+from wsproto.frame_protocol import CloseReason, FrameProtocol, Opcode, ParseFailed
+from wsproto.utilities import generate_accept_token
+
 from etcdtui.lab.object_store import ApiRefusal
 
-_GUID = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
+LONGEST = 64 * 1024 * 1024  # most bytes of one message
 _BLOCK = 64 * 1024
 _HUNG_UP = getattr(select, "POLLRDHUP", 0)  # the client has closed its side; only available in Linux
 
@@ -34,8 +34,7 @@ def answer(headers: Message, known: tuple[str, ...]) -> tuple[str, dict[str, str
     if chosen is None:
         text = f"unable to upgrade: the server does not speak any of {asked}"
         raise ApiRefusal(HTTPStatus.BAD_REQUEST, "BadRequest", text)
-    key = headers.get("Sec-WebSocket-Key", "").encode()
-    proof = base64.b64encode(hashlib.sha1(key + _GUID, usedforsecurity=False).digest()).decode()
+    proof = generate_accept_token(headers.get("Sec-WebSocket-Key", "").encode()).decode()
     return chosen, {
         "Upgrade": "websocket",
         "Connection": "Upgrade",
@@ -50,7 +49,8 @@ class Messages:
     def __init__(self, connection: ssl.SSLSocket) -> None:
         connection.setblocking(False)
         self._connection = connection
-        self._parser = FrameParser()
+        self._frames = FrameProtocol(client=False, extensions=[])
+        self._message = bytearray()  # the fragments so far
         self._out: deque[memoryview] = deque()
         self.ended = False
 
@@ -71,23 +71,29 @@ class Messages:
         found = []
         try:
             while data := self._connection.recv(_BLOCK):
-                for opcode, payload in self._parser.feed(data):
-                    if opcode is Opcode.CLOSE:
+                self._frames.receive_bytes(data)
+                for frame in self._frames.received_frames():
+                    if not isinstance(frame.payload, bytes | bytearray):  # a close frame, or text
                         self.ended = True
-                    elif opcode is Opcode.PING:
-                        self._put(encode(Opcode.PONG, payload))
-                    elif opcode is not Opcode.PONG:
-                        found.append(payload)
+                    elif frame.opcode is Opcode.PING:
+                        self._put(self._frames.pong(frame.payload))
+                    elif frame.opcode is not Opcode.PONG:
+                        self._message += frame.payload
+                        if len(self._message) > LONGEST:
+                            raise ParseFailed("too long")
+                        if frame.message_finished:
+                            found.append(bytes(self._message))
+                            self._message.clear()
             self.ended = True
         except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
             pass
-        except (OSError, ValueError):
+        except (OSError, ValueError, ParseFailed):
             self.ended = True
         return found
 
     def send(self, payload: bytes) -> None:
         """Queue a message for the client."""
-        self._put(encode(Opcode.BINARY, payload))
+        self._put(self._frames.send_data(payload))
 
     def flush(self) -> None:
         """Send as much as the client accepts now."""
@@ -108,7 +114,7 @@ class Messages:
 
         Further input is read, because otherwise the kernel would discard the last output.
         """
-        self._put(encode(Opcode.CLOSE, b"\x03\xe8"))
+        self._put(self._frames.close(CloseReason.NORMAL_CLOSURE))
         with contextlib.suppress(OSError):
             poll = select.poll()
             poll.register(self.fileno(), select.POLLOUT)
@@ -118,6 +124,6 @@ class Messages:
             while not self.ended and poll.poll(patience * 1000):
                 self.received()
 
-    def _put(self, frame: bytes) -> None:
+    def _put(self, frame: bytes | bytearray) -> None:
         self._out.append(memoryview(frame))
         self.flush()

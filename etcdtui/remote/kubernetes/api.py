@@ -6,15 +6,14 @@ import contextlib
 import json
 import threading
 import time
-import warnings
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any, Protocol
 from urllib.parse import urlsplit
 
 from kubernetes import client, config
-from urllib3 import HTTPHeaderDict
+from urllib3 import HTTPHeaderDict, disable_warnings
 from urllib3 import exceptions as http
 from yaml import YAMLError
 
@@ -137,6 +136,8 @@ class Api:
             ) from exc
         # urllib3 would retry three times, each with the full time limit.
         settings.retries = False
+        if not settings.verify_ssl:  # the user's own choice; a warning would be printed over the screen
+            disable_warnings(http.InsecureRequestWarning)
         fresh = client.ApiClient(configuration=settings)
         with self._lock:
             old, self._client = self._client, fresh
@@ -329,36 +330,33 @@ class Api:
         body = bytearray()
         headers = {"Accept": "application/json, */*"} | ({"Content-Type": media} if media else {})
         try:
-            with _insecure_quietly(api.configuration):
-                prepared = api.param_serialize(
-                    method,
-                    request.path,
-                    query_params=list(query),
-                    header_params=headers,
-                    body=request.body,
-                    auth_settings=["BearerToken"],
-                )
-                url, all_headers, *rest = prepared[1:]
-                all_headers = HTTPHeaderDict(all_headers)
-                for name, value in kube.impersonation(api.configuration):
-                    all_headers.add(name, value)
-                send = partial(api.call_api, method, url, all_headers, *rest)
-                answer = _sent(request, partial(send, _request_timeout=request.timeout))
-                response = answer.response
-                try:
-                    # read1 returns partial data, so that the deadline also holds for a very slow server.
-                    while block := response.read1(65536, decode_content=True):
-                        body += block
-                        if time.monotonic() > deadline:
-                            raise self._endless(request)
-                        if len(body) > ANSWER_LIMIT:
-                            raise UnexpectedOutput(
-                                f"The API {self.server} answers {request.path} without end."
-                            )
-                    return int(response.status), bytes(body)
-                finally:
-                    # A connection with an unread rest must not be reused: the next request would read it.
-                    response.release_conn() if response.closed else response.close()
+            prepared = api.param_serialize(
+                method,
+                request.path,
+                query_params=list(query),
+                header_params=headers,
+                body=request.body,
+                auth_settings=["BearerToken"],
+            )
+            url, all_headers, *rest = prepared[1:]
+            all_headers = HTTPHeaderDict(all_headers)
+            for name, value in kube.impersonation(api.configuration):
+                all_headers.add(name, value)
+            send = partial(api.call_api, method, url, all_headers, *rest)
+            answer = _sent(request, partial(send, _request_timeout=request.timeout))
+            response = answer.response
+            try:
+                # read1 returns partial data, so that the deadline also holds for a very slow server.
+                while block := response.read1(65536, decode_content=True):
+                    body += block
+                    if time.monotonic() > deadline:
+                        raise self._endless(request)
+                    if len(body) > ANSWER_LIMIT:
+                        raise UnexpectedOutput(f"The API {self.server} answers {request.path} without end.")
+                return int(response.status), bytes(body)
+            finally:
+                # A connection with an unread rest must not be reused: the next request would read it.
+                response.release_conn() if response.closed else response.close()
         except EtcdTuiError:
             raise
         except (http.HTTPError, client.ApiException, OSError, ValueError) as exc:
@@ -379,14 +377,3 @@ def _sent(request: Request, send: Callable[[], Any]) -> Any:
         if request.writes or not isinstance(exc.args[-1], ConnectionError):
             raise
         return send()
-
-
-@contextlib.contextmanager
-def _insecure_quietly(settings: Any) -> Iterator[None]:
-    """Suppress urllib3's warning if the user's own kubeconfig sets insecure-skip-tls-verify."""
-    if settings.verify_ssl:
-        yield
-        return
-    with warnings.catch_warnings():
-        warnings.simplefilter("ignore", http.InsecureRequestWarning)
-        yield

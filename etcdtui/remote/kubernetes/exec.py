@@ -10,9 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from kubernetes import client
 from urllib3 import exceptions as http
-from websocket import WebSocketException, WebSocketTimeoutException
 
 from etcdtui.errors import (
     Dropped,
@@ -61,19 +59,16 @@ def start(api: Api, container: Container, argv: Sequence[str], deadline: float) 
     seconds = max(0.1, deadline - time.monotonic())
     query = [("container", container.name), *(("command", word) for word in argv)]
     query += [(name, "true") for name in ("stdin", "stdout", "stderr")]
-    request = errors.Request("get", container.path, (seconds, seconds))
+    request = errors.Request("get", container.path, (round(seconds, 1), round(seconds, 1)))
     try:
         return Exec(container, websocket.connect(api.settings, container.path, query, seconds))
     except websocket.Refused as exc:
         raise _refused(api, container, request, exc) from exc
-    except (TimeoutError, WebSocketTimeoutException) as exc:
-        raise (TimedOut if isinstance(exc, TimeoutError) else Unanswered)(
+    except http.ReadTimeoutError as exc:
+        raise Unanswered(
             f"The API {api.server} did not start a command on {container.host} within {seconds:.2g} s."
         ) from exc
-    except WebSocketException as exc:
-        reason = clean(str(exc), 200).rstrip(".")
-        raise Unreachable(f"The API {api.server} gives no way to {container.host}: {reason}.") from exc
-    except (http.HTTPError, client.ApiException, OSError, ValueError) as exc:
+    except (http.HTTPError, OSError, ValueError) as exc:
         raise errors.unreachable(api.server, request, exc, api.settings.proxy) from exc
 
 

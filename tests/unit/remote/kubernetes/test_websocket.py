@@ -1,0 +1,171 @@
+"""Both ends of a WebSocket, fed with frames that are written out here and not by the library."""
+
+import http.server
+import socket
+import ssl
+import threading
+import time
+from base64 import b64encode
+from hashlib import sha1
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from kubernetes.client import Configuration
+
+import etcdtui.lab.api.websocket
+from etcdtui.lab.api.websocket import Messages
+from etcdtui.remote.kubernetes import websocket
+from tests.waiting import GIVE_UP
+
+MORE, TEXT, BINARY, CLOSE, PING, PONG = 0, 1, 2, 8, 9, 10
+
+
+def make_frame(kind, payload, last=True, masked=False):
+    head = bytes([last << 7 | kind, masked << 7 | len(payload)])
+    return head + bytes(4 * masked) + payload
+
+
+def receive(client):
+    return client.receive(time.monotonic() + GIVE_UP)
+
+
+@pytest.fixture
+def pair():
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        theirs.settimeout(GIVE_UP)
+        yield websocket.WebSocket(ours), theirs
+
+
+@given(st.lists(st.lists(st.binary(max_size=125), min_size=1, max_size=4), max_size=4), st.integers(1, 200))
+def test_fragments_are_joined_however_the_bytes_are_cut(messages, size):
+    sent = b"".join(
+        make_frame(MORE if number else BINARY, part, last=number == len(parts) - 1)
+        for parts in messages
+        for number, part in enumerate(parts)
+    )
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        client, got = websocket.WebSocket(ours), []
+        for at in range(0, len(sent), size):
+            theirs.sendall(sent[at : at + size])
+            got += client.receive(0)
+    assert got == [b"".join(parts) for parts in messages]
+
+
+def test_ping_between_fragments_is_answered_and_is_no_data(pair):
+    client, server = pair
+    between = make_frame(PING, b"hi") + make_frame(PONG, b"ho")
+    server.sendall(make_frame(BINARY, b"\x01ab", last=False) + between + make_frame(MORE, b"\x03cd"))
+    assert receive(client) == [b"\x01ab\x03cd"]
+    pong = server.recv(100)
+    assert pong[:2] == bytes([0x80 | PONG, 0x82])
+    assert bytes(byte ^ mask for byte, mask in zip(pong[6:], pong[2:4], strict=True)) == b"hi"
+
+
+@pytest.mark.parametrize(
+    ("end", "why"),
+    [
+        (make_frame(CLOSE, b"\x03\xe8going away") + make_frame(BINARY, b"late"), "going away"),
+        (make_frame(CLOSE, b""), "ended"),
+        (make_frame(BINARY, b"half", last=False) + make_frame(CLOSE, b""), "ended"),
+        (make_frame(BINARY, b"x" * 101), "more than"),
+        (make_frame(BINARY, b"x" * 60, last=False) + make_frame(MORE, b"x" * 60, last=False), "more than"),
+        (b"\x82\x7f\x7f" + b"\xff" * 7 + b"x" * 101, "more than"),
+        (make_frame(MORE, b"of nothing"), "no WebSocket message"),
+        (make_frame(BINARY, b"x", masked=True), "no WebSocket message"),
+        (b"HTTP/1.1 502 Bad Gateway\r\n", "no WebSocket message"),
+    ],
+)
+def test_messages_before_an_end_arrive_and_none_after_it(pair, monkeypatch, end, why):
+    monkeypatch.setattr(websocket, "LONGEST", 100)
+    client, server = pair
+    server.sendall(make_frame(BINARY, b"x" * 100) + make_frame(TEXT, b"text") + end)
+    assert receive(client) == [b"x" * 100, b"text"]
+    for _ in range(2):
+        with pytest.raises(websocket.Ended, match=why) as ended:
+            receive(client)
+        assert not ended.value.ours
+
+
+def test_last_message_arrives_although_its_ping_cannot_be_answered(pair):
+    client, server = pair
+    server.sendall(make_frame(BINARY, b"status") + make_frame(PING, b""))
+    server.close()
+    assert receive(client) == [b"status"]
+
+
+def test_close_by_another_thread_wakes_the_reader(pair):
+    client, _ = pair
+    threading.Thread(target=client.close).start()
+    with pytest.raises(websocket.Ended) as ended:
+        receive(client)
+    assert ended.value.ours
+
+
+class Upgrading(http.server.BaseHTTPRequestHandler):
+    """Sends its first message in one packet with the headers."""
+
+    def do_GET(self):
+        key = self.headers["Sec-WebSocket-Key"] if self.path == "/right?" else ""
+        proof = b64encode(sha1(f"{key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11".encode()).digest())
+        head = b"HTTP/1.1 101 Switching Protocols\r\nSec-WebSocket-Accept: %s\r\n\r\n" % proof
+        self.wfile.write(head + make_frame(BINARY, b"first"))
+
+
+@pytest.fixture
+def settings():
+    with http.server.HTTPServer(("127.0.0.1", 0), Upgrading) as server:
+        threading.Thread(target=server.handle_request, daemon=True).start()
+        settings = Configuration(host=f"http://127.0.0.1:{server.server_port}")
+        settings.proxy = None
+        yield settings
+
+
+def test_message_that_comes_with_the_handshake_is_kept(settings):
+    client = websocket.connect(settings, "/right", [], GIVE_UP)
+    assert receive(client) == [b"first"]
+    client.close()
+
+
+def test_handshake_with_a_wrong_proof_is_refused(settings):
+    with pytest.raises(websocket.Refused):
+        websocket.connect(settings, "/wrong", [], GIVE_UP)
+
+
+class Client:
+    """What the lab sees of a client that has sent ``data``."""
+
+    def __init__(self, data):
+        self.unread, self.sent = [data], b""
+
+    def setblocking(self, _):
+        pass
+
+    def recv(self, _):
+        if not self.unread:
+            raise ssl.SSLWantReadError
+        return self.unread.pop()
+
+    def send(self, data):
+        self.sent += data
+        return len(data)
+
+
+def test_lab_joins_fragments_around_a_ping():
+    frames = [(BINARY, b"\x00ab", False), (PING, b"hi", True), (MORE, b"cd", True)]
+    client = Client(b"".join(make_frame(*frame, masked=True) for frame in frames))
+    messages = Messages(client)
+    assert messages.received() == [b"\x00abcd"]
+    assert (client.sent, messages.ended) == (make_frame(PONG, b"hi"), False)
+
+
+@pytest.mark.parametrize(
+    "end",
+    [make_frame(CLOSE, b"", masked=True), make_frame(BINARY, b"x" * 101, masked=True), b"\x83\x80\0\0\0\0"],
+)
+def test_lab_ends_on_a_close_an_oversized_message_or_a_bad_frame(monkeypatch, end):
+    monkeypatch.setattr(etcdtui.lab.api.websocket, "LONGEST", 100)
+    messages = Messages(Client(make_frame(BINARY, b"last", masked=True) + end))
+    assert (messages.received(), messages.ended) == ([b"last"], True)
