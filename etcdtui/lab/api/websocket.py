@@ -16,6 +16,7 @@ from etcdtui.lab.object_store import ApiRefusal
 
 LONGEST = 64 * 1024 * 1024  # most bytes of one message
 _BLOCK = 64 * 1024
+_READS = 16  # in one turn: a client that sends without pause has to wait for its command, too
 _HUNG_UP = getattr(select, "POLLRDHUP", 0)  # the client has closed its side; only available in Linux
 
 
@@ -70,7 +71,9 @@ class Messages:
         """Received messages, without waiting."""
         found = []
         try:
-            while data := self._connection.recv(_BLOCK):
+            for _ in range(_READS):
+                if not (data := self._connection.recv(_BLOCK)):
+                    raise ConnectionError
                 self._frames.receive_bytes(data)
                 for frame in self._frames.received_frames():
                     if not isinstance(frame.payload, bytes | bytearray):  # a close frame, or text
@@ -84,7 +87,6 @@ class Messages:
                         if frame.message_finished:
                             found.append(bytes(self._message))
                             self._message.clear()
-            self.ended = True
         except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
             pass
         except (OSError, ValueError, ParseFailed):
