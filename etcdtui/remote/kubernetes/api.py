@@ -23,6 +23,7 @@ from etcdtui.remote.kubernetes import errors as words
 from etcdtui.remote.kubernetes import kubeconfig as kube
 from etcdtui.remote.kubernetes.errors import Request
 from etcdtui.remote.kubernetes.exec_login import LoginProgram
+from etcdtui.remote.kubernetes.pace import Pace
 from etcdtui.text import reason
 
 PAGE = 500
@@ -37,9 +38,7 @@ ANSWER_LIMIT = 64 * 1024 * 1024
 READ, WRITE = (3.0, 10.0), (3.0, 20.0)
 """Seconds to connect, and for the whole response: a write passes webhooks and the quorum."""
 
-BRIEF, BRIEF_TRIES = 1.5, 3
-"""Least seconds for the response to the first attempts of a read, and their number."""
-
+BRIEF_TRIES = 3  # attempts of a read before the one that gets all its time
 BUSY_PAUSE = 0.7  # seconds
 
 MERGE = "application/merge-patch+json"
@@ -76,7 +75,7 @@ class Api:
         self._source = ""
         self._read: kube.Stamps = ()
         self._program = LoginProgram()
-        self._usual = 0.0  # seconds that the slower ones of the last reads took
+        self._reads, self.handshakes = Pace(), Pace()
 
     @property
     def server(self) -> str:
@@ -299,10 +298,10 @@ class Api:
         def measure(seconds: float) -> tuple[int, bytes]:
             began = time.monotonic()
             answer = ask(replace(request, timeout=(READ[0], seconds)))
-            self._usual = max(time.monotonic() - began, 0.9 * self._usual)
+            self._reads.record(time.monotonic() - began)
             return answer
 
-        brief = max(BRIEF, 2 * self._usual)
+        brief = self._reads.brief
         for _ in range(min(BRIEF_TRIES, int(READ[1] / brief))):
             with contextlib.suppress(Unanswered):
                 status, body = measure(brief)

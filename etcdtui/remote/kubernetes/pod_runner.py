@@ -28,7 +28,7 @@ _GO = b"echo\n"
 SHELLS = 3  # idle shells kept open for reuse
 TRIED = 2.0  # seconds for an idle shell to answer
 START = 8.0  # most seconds until a command runs, however long it may take: the checks before it age meanwhile
-BRIEF, LAST = 1.5, 3.0  # seconds for each of the first attempts to connect, and at least for the last one
+LAST = 3.0  # least seconds for the last attempt to connect
 
 
 class PodRunner:
@@ -143,10 +143,25 @@ class PodRunner:
         """While a member of etcd is frozen, some requests to the API hang and the next one works. One that is
         given up runs nothing. The last attempt is for an API that is only slow."""
         api = self._api()
-        for _ in range(int((deadline - time.monotonic() - LAST) / BRIEF)):
+        pace = api.handshakes
+
+        def attempt(until: float) -> Exec:
+            began = time.monotonic()
+            run = start(api, self.container, words, until)
+            pace.record(time.monotonic() - began)
+            return run
+
+        brief = pace.brief
+        tries = 0 if pace.outrun else int((deadline - time.monotonic() - max(LAST, brief)) / brief)
+        for _ in range(tries):
             with suppress(TimedOut):
-                return start(api, self.container, words, time.monotonic() + BRIEF)
-        return start(api, self.container, words, deadline)
+                return attempt(time.monotonic() + brief)
+        try:
+            return attempt(deadline)
+        except TimedOut:
+            # Slow or hanging? The next command tries the other way: all its time at once, or in parts.
+            pace.outrun = tries > 0
+            raise
 
     def _gone(self) -> Unreachable:
         return Unreachable(f"Nothing was asked of {self.host}: etcdtui let go of that host.")

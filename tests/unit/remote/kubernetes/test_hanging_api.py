@@ -6,7 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from etcdtui.errors import KubeletSilent, PodMissing, Unanswered, Unreachable
-from etcdtui.remote.kubernetes import api, pod_runner
+from etcdtui.remote.kubernetes import api, pace, pod_runner
 from etcdtui.remote.kubernetes.exec import Container, Exec
 
 CONTAINER = Container("m0", "openshift-etcd", "etcd-m0", "etcdctl")
@@ -36,7 +36,7 @@ def make_api(clock, durations):
 
 def test_read_that_hangs_is_repeated_soon(clock):
     assert make_api(clock, [60, 60, 0]).get("/x") == {}
-    assert clock.now == 2 * api.BRIEF
+    assert clock.now == 2 * pace.BRIEF
 
 
 def test_reads_of_a_slow_api_are_repeated_only_at_first(clock):
@@ -55,8 +55,47 @@ def test_long_command_is_not_started_long_after_its_checks(clock, monkeypatch):
 
     monkeypatch.setattr(pod_runner, "start", start := Mock(side_effect=hang))
     with pytest.raises(Unanswered):
-        pod_runner.PodRunner(CONTAINER, Mock()).run(("etcdctl", "defrag"), timeout=1800)
+        pod_runner.PodRunner(CONTAINER, api.Api).run(("etcdctl", "defrag"), timeout=1800)
     assert (clock.now, start.call_count) == (pod_runner.START, 4)
+
+
+@pytest.fixture
+def time_start(clock, monkeypatch):
+    """Gives the seconds until a command runs, or None, when the handshakes take ``durations``."""
+    client = api.Api()
+
+    def time_start(*durations):
+        left = list(durations)
+
+        def start(api, container, words, deadline):
+            ready = clock.now + (left.pop(0) if len(left) > 1 else left[0])
+            clock.now = min(ready, deadline)
+            if ready > deadline:
+                raise Unanswered("No answer.")
+            return Mock()
+
+        monkeypatch.setattr(pod_runner, "start", start)
+        clock.now = 0
+        try:
+            pod_runner.PodRunner(CONTAINER, lambda: client).stream(("true",), timeout=60)
+        except Unanswered:
+            assert clock.now == pod_runner.START
+            return None
+        return clock.now
+
+    return time_start
+
+
+@pytest.mark.parametrize(("handshake", "first"), [(2, 6.5), (4, None), (7.5, None)])
+def test_commands_of_a_slow_api_start_at_once_after_the_first(time_start, handshake, first):
+    assert [time_start(handshake) for _ in range(4)] == [first, handshake, handshake, handshake]
+
+
+@pytest.mark.parametrize("failures", [0, 1, 2, 3])
+def test_handshake_that_hangs_is_repeated_soon_after_an_outage(time_start, failures):
+    assert [time_start(60) for _ in range(failures)] == [None] * failures
+    assert time_start(0.25) == 0.25
+    assert time_start(60, 0.25) == pace.BRIEF + 0.25
 
 
 @pytest.mark.parametrize(
