@@ -16,11 +16,12 @@ from threading import Event, Thread
 from types import TracebackType
 from typing import Final
 
+from google_crc32c import Checksum
+
 from etcdtui.errors import Cancelled
 from etcdtui.etcd.snapshot.bbolt import Damaged, Meta, PagedFile, Unreadable, metas
 from etcdtui.etcd.snapshot.bbolt_check import Structure, check
 from etcdtui.etcd.snapshot.bbolt_pages import inline_leaf, leaf, spans
-from etcdtui.etcd.snapshot.crc32c import Crc32c
 from etcdtui.etcd.snapshot.meta_buckets import KEYS, Collected, facts, openshift
 from etcdtui.etcd.snapshot.revisions import LiveCounter
 from etcdtui.model.backups.verification import (
@@ -286,7 +287,7 @@ def _cluster(structure: Structure, known: SnapshotFacts, problems: list[str]) ->
 
 
 def _crc(file: PagedFile, structure: Structure, watch: _Watch) -> int:
-    checksum = Crc32c()
+    checksum = Checksum()
     for name in sorted(structure.buckets):
         bucket = structure.buckets[name]
         checksum.update(name)
@@ -299,7 +300,7 @@ def _crc(file: PagedFile, structure: Structure, watch: _Watch) -> int:
             for offset, length in spans(file, number):
                 for at in range(0, length, 1 << 20):
                     checksum.update(file.read(offset + at, min(1 << 20, length - at)))
-    return checksum.value()
+    return int.from_bytes(checksum.digest(), "big")
 
 
 def unchanged(file: PagedFile) -> Check:

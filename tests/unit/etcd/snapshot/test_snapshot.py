@@ -15,7 +15,6 @@ from etcdtui.errors import Cancelled, EtcdTuiError
 from etcdtui.etcd.snapshot.bbolt import Damaged, Unreadable
 from etcdtui.etcd.snapshot.bbolt_check import Structure
 from etcdtui.etcd.snapshot.contents import Contents
-from etcdtui.etcd.snapshot.crc32c import FOLD, POLYNOMIAL, Crc32c, crc32c
 from etcdtui.etcd.snapshot.diff import compare
 from etcdtui.etcd.snapshot.revisions import PLAIN
 from etcdtui.etcd.snapshot.verify import _cluster, etcd_hash, prove
@@ -242,36 +241,6 @@ def test_every_page_zeroed_is_found_by_the_structure(path: Path, version: str) -
             said = " ".join(failures(proof).values())
             assert f"Page {number} says it is page 0: zeroed or overwritten." in said or number < 2
     assert found == whole.facts.pages - whole.facts.free_pages
-
-
-def test_crc32c() -> None:
-    def plain(data: bytes) -> int:
-        state = 0xFFFFFFFF
-        for byte in data:
-            state ^= byte
-            for _ in range(8):
-                state = state >> 1 ^ (POLYNOMIAL if state & 1 else 0)
-        return state ^ 0xFFFFFFFF
-
-    assert crc32c(b"123456789") == 0xE3069283
-    pick = random.Random(1)
-    for length in (0, 1, 4, 4096, 4097, 7000, 7001, 54_217, 70_003):
-        data = pick.randbytes(length)
-        assert crc32c(data) == plain(data), length
-    data, pieces = pick.randbytes(3 << 20), Crc32c()
-    for at in range(0, len(data), 70_001):
-        pieces.update(data[at : at + 70_001])
-    assert pieces.value() == crc32c(data)
-
-
-def test_the_fold_rests_on_a_multiple_of_the_polynomial() -> None:
-    whole = int(f"{POLYNOMIAL:032b}"[::-1], 2) | 1 << 32
-    rest = 1
-    for exponent in FOLD:
-        rest ^= 1 << exponent
-    while rest.bit_length() > 32:
-        rest ^= whole << (rest.bit_length() - 33)
-    assert rest == 0
 
 
 def test_identity(path: Path) -> None:
