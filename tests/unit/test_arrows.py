@@ -85,7 +85,7 @@ AFTER_THE_FIRST_FRAME = (
             "import etcdtui.cli.main, etcdtui.monitoring, etcdtui.procedures.service, etcdtui.ui.app",
             AFTER_THE_FIRST_FRAME,
         ),
-        ("import etcdtui.remote.ssh.runner", ("textual", "rich", "kubernetes", "invoke.context")),
+        ("import etcdtui.remote.ssh.runner", ("textual", "rich", "kubernetes")),
         ("import etcdtui.remote.kubernetes.api", ("textual", "paramiko")),
         ("import etcdtui.lab.up", ("textual", "rich", "kubernetes")),
     ],

@@ -71,6 +71,7 @@ class Session(paramiko.ServerInterface):
 
 
 def _answer_then_start(channel: Any, message: Any) -> None:
+    # This and the table below are the lab's only private names of paramiko: it has no hook after an answer.
     paramiko.Channel._handle_request(channel, message)  # type: ignore[attr-defined]
     channel.transport.server_object.start_accepted()
 

@@ -11,7 +11,7 @@ import paramiko
 
 from etcdtui.errors import EtcdTuiError, TimedOut, Unreachable
 from etcdtui.remote.command_wrapping import Frames
-from etcdtui.remote.ssh.byte_queue import Pieces
+from etcdtui.remote.ssh import paramiko_internals
 from etcdtui.remote.ssh.connection import Link
 
 BLOCK = 1024 * 1024
@@ -33,34 +33,12 @@ class Broken(Exception):
     """The connection was dead before the command was sent. Nothing was run."""
 
 
-class _Bell(threading.Event):
-    """Set by either output. paramiko clears an event when one output is empty, while the other may not be."""
-
-    def clear(self) -> None:
-        pass
-
-    def reset(self) -> None:
-        super().clear()
-
-
 class Exec:
     """A command running over ``link``. At most one reader and one writer at the same time."""
 
     def __init__(self, link: Link, name: str, channel: paramiko.Channel) -> None:
         self.link, self.name, self.channel = link, name, channel
-        self._bell = _Bell()
-        # The server sends nothing before a command is requested, so the buffers can still be replaced.
-        channel.in_buffer = Pieces()  # type: ignore[assignment]
-        channel.in_buffer.set_event(self._bell)
-        channel.in_stderr_buffer.set_event(self._bell)
-        # paramiko clears this event after it saw the channel open. If the connection ends in between,
-        # it waits forever for an answer to the command.
-        channel.event = _Bell()
-        # paramiko builds a message under this lock but sends it afterwards, so its answer to the host's close
-        # can go out first. sshd then ends the connection, with all commands on it. Reentrant, the lock can be
-        # held here until the message is sent.
-        channel.lock = threading.RLock()  # type: ignore[assignment]
-        channel.out_buffer_cv = threading.Condition(channel.lock)
+        self._bell = paramiko_internals.prepare_channel(channel)
 
     @classmethod
     def start(cls, link: Link, name: str, command: str, *, deadline: float, window: int) -> Exec:
@@ -136,8 +114,7 @@ class Exec:
         closed."""
         while len(data) and self.channel.send_ready():
             try:
-                with self.channel.lock:
-                    sent = self.channel.send(bytes(data[:PACKET]))
+                sent = paramiko_internals.send(self.channel, bytes(data[:PACKET]))
             except (EOFError, paramiko.SSHException) as exc:
                 raise OSError("the connection broke") from exc
             if sent == 0:
@@ -149,8 +126,8 @@ class Exec:
 
     def hang_up(self) -> None:
         """Close the command's standard input."""
-        with contextlib.suppress(OSError, EOFError, paramiko.SSHException), self.channel.lock:
-            self.channel.shutdown_write()
+        with contextlib.suppress(OSError, EOFError, paramiko.SSHException):
+            paramiko_internals.send_end(self.channel)
 
     def status(self, deadline: float) -> int | None:
         """Exit code, after the end of the output; None while unknown. Raises Unreachable.

@@ -13,7 +13,6 @@ from dataclasses import dataclass, field
 
 import paramiko
 from paramiko.ssh_exception import IncompatiblePeer
-from paramiko.transport import _active_threads  # type: ignore[attr-defined]
 
 from etcdtui.errors import (
     AuthFailed,
@@ -27,6 +26,7 @@ from etcdtui.errors import (
 from etcdtui.remote.ssh import auth as ssh_auth
 from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.host_key import HostKeyCheck
+from etcdtui.remote.ssh.paramiko_internals import Transport
 from etcdtui.remote.ssh.proxy_command import ProxyCommand
 from etcdtui.remote.watchdog import Watchdog
 from etcdtui.text import reason
@@ -34,9 +34,6 @@ from etcdtui.text import reason
 # Without a handler paramiko would print errors over the screen.
 logging.getLogger("paramiko").addHandler(logging.NullHandler())
 
-# paramiko rekeys every 512 MiB by default and can deadlock if that coincides with a channel's end; this is
-# OpenSSH's own limit for AES.
-REKEY_BYTES = 2**36
 FAST_CIPHERS = ("aes128-gcm@openssh.com", "aes256-gcm@openssh.com")
 
 _FAMILIES = {"inet": (socket.AF_INET,), "inet6": (socket.AF_INET6,)}
@@ -256,26 +253,6 @@ def _addresses(hop: SshTarget, timeout: float) -> list[tuple[int, tuple[object, 
     return list(addresses)
 
 
-class Transport(paramiko.Transport):
-    """paramiko's Transport, which requests a host certificate only if an authority is known for the host,
-    and knows at once when the connection has ended."""
-
-    def __init__(self, sock: socket.socket | paramiko.Channel, certified: bool) -> None:
-        super().__init__(sock)
-        self._certified = certified
-
-    def is_active(self) -> bool:
-        # paramiko closes the channels of a dead connection before it calls the connection inactive. A command
-        # that was cut short would look ended in between.
-        return super().is_active() and self in _active_threads
-
-    @property
-    def preferred_keys(self) -> tuple[str, ...]:
-        plain = tuple(self._filter_algorithm("keys"))  # type: ignore[attr-defined]
-        certificates = tuple(f"{name}-cert-v01@openssh.com" for name in plain)
-        return (*certificates, *plain) if self._certified else plain
-
-
 def _transport(
     hop: SshTarget,
     sock: socket.socket | paramiko.Channel | ProxyCommand,
@@ -291,7 +268,6 @@ def _transport(
     transport.banner_timeout = transport.handshake_timeout = limits.banner
     transport.auth_timeout = limits.login
     transport.channel_timeout = limits.channel
-    transport.packetizer.REKEY_BYTES = REKEY_BYTES
     options = transport.get_security_options()
     options.ciphers = _first(FAST_CIPHERS, options.ciphers)
     options.key_types = _first(_algorithms(check.key_types), options.key_types)

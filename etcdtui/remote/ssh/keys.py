@@ -7,7 +7,6 @@ import copy
 import io
 import os
 import re
-import socket
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -15,17 +14,17 @@ import paramiko
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
-from paramiko.agent import ALGORITHM_FLAG_MAP, AgentKey, AgentSSH
+from paramiko.agent import AgentKey
 from paramiko.message import Message
 from paramiko.pkey import PublicBlob, UnknownKeyType
 
 from etcdtui.remote.ssh.certificates import certified_key
 from etcdtui.remote.ssh.config import SshTarget
+from etcdtui.remote.ssh.paramiko_internals import Agent
 from etcdtui.text import reason
 
 # The agent may ask its user to confirm (ssh-add -c), so it has more time than a machine.
 AGENT_TIMEOUT = 30.0
-_SIGN_REQUEST, _SIGN_RESPONSE = b"\x0d", 14  # message types of the agent protocol
 _MAGIC = b"openssh-key-v1\0"  # begins a private key of OpenSSH, before its public half
 
 
@@ -38,24 +37,6 @@ _KINDS: dict[type, type[paramiko.PKey]] = {
 }
 
 
-class Agent(AgentSSH):
-    """The ssh-agent on any socket; paramiko's own class supports only SSH_AUTH_SOCK and has no timeout."""
-
-    def __init__(self, path: str) -> None:
-        super().__init__()
-        connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        try:
-            connection.settimeout(AGENT_TIMEOUT)
-            connection.connect(path)
-            self._connect(connection)  # type: ignore[attr-defined]
-        except BaseException:
-            connection.close()
-            raise
-
-    def close(self) -> None:
-        self._close()  # type: ignore[attr-defined]
-
-
 class AgentCertificate(AgentKey):
     """A certificate in the agent, perhaps without its bare key, which paramiko would request."""
 
@@ -63,16 +44,8 @@ class AgentCertificate(AgentKey):
         super().__init__(held.agent, held.blob, held.comment)
         self.public_blob = PublicBlob(type_=held.name, blob=held.blob)  # type: ignore[assignment]
 
-    def sign_ssh_data(self, data: bytes, algorithm: str | None = None) -> bytes:  # type: ignore[override]
-        request = Message()
-        request.add_byte(_SIGN_REQUEST)
-        request.add_string(self.blob)
-        request.add_string(data)
-        request.add_int(ALGORITHM_FLAG_MAP.get(algorithm or "", 0))
-        kind, answer = self.agent._send_message(request)  # type: ignore[attr-defined]
-        if kind != _SIGN_RESPONSE:
-            raise paramiko.SSHException("the agent does not sign with this certificate")
-        return bytes(answer.get_binary())
+    def asbytes(self) -> bytes:
+        return self.blob
 
 
 @dataclass
@@ -89,7 +62,7 @@ def open_agent(path: str) -> tuple[Agent | None, str]:
     if not path:
         return None, ""
     try:
-        return Agent(path), ""
+        return Agent(path, AGENT_TIMEOUT), ""
     except (OSError, paramiko.SSHException) as exc:
         return None, f"The ssh-agent at {path} does not answer ({reason(exc)})."
 

@@ -9,7 +9,6 @@ import re
 import subprocess
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from types import SimpleNamespace
 
 from etcdtui.config.text_files import read_bytes, read_text
 from etcdtui.errors import ConfigError
@@ -110,20 +109,12 @@ def _words(key: str, value: str) -> tuple[str, ...]:
     return tuple(word.strip('"') for word in re.split(r'\s+(?="?[/~%$]|none$)', value))
 
 
-def _run_match_exec(command: str, **_: object) -> SimpleNamespace:
-    """Whether a command of ``Match exec`` succeeds, as ``ok``."""
-    try:
-        done = subprocess.run(command, shell=True, stdin=subprocess.DEVNULL, capture_output=True, timeout=5.0)
-    except subprocess.TimeoutExpired:
-        return SimpleNamespace(ok=False)
-    return SimpleNamespace(ok=done.returncode == 0)
-
-
 def _read_without_ssh(name: str, file: str | None) -> Settings:
     import paramiko
 
-    # Without invoke, see the package.
-    paramiko.config.invoke = SimpleNamespace(run=_run_match_exec)  # type: ignore[attr-defined]
+    from etcdtui.remote.ssh.paramiko_internals import confine_match_exec
+
+    confine_match_exec()
     notes = ["The ssh program is missing: Include and some Match lines of ssh_config are not read."]
     settings: dict[str, tuple[str, ...]] = {}
     for path in (file,) if file else ("~/.ssh/config", "/etc/ssh/ssh_config"):

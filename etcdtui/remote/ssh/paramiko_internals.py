@@ -1,0 +1,110 @@
+"""Every use of what paramiko does not promise, each with its reason. Check them before raising its pin."""
+
+from __future__ import annotations
+
+import socket
+import subprocess
+import threading
+from types import SimpleNamespace
+
+import paramiko
+from paramiko.agent import AgentSSH
+from paramiko.transport import _active_threads  # type: ignore[attr-defined]
+
+# paramiko rekeys every 512 MiB by default and can deadlock if that coincides with a channel's end; this is
+# OpenSSH's own limit for AES.
+REKEY_BYTES = 2**36
+
+
+class Transport(paramiko.Transport):
+    """paramiko's Transport, which requests a host certificate only if an authority is known for the host,
+    and knows at once when the connection has ended."""
+
+    def __init__(self, sock: socket.socket | paramiko.Channel, certified: bool) -> None:
+        super().__init__(sock)
+        self._certified = certified
+        self.packetizer.REKEY_BYTES = REKEY_BYTES
+
+    def is_active(self) -> bool:
+        # paramiko closes the channels of a dead connection before it calls the connection inactive. A command
+        # that was cut short would look ended in between.
+        return super().is_active() and self in _active_threads
+
+    @property
+    def preferred_keys(self) -> tuple[str, ...]:
+        # paramiko always offers certificates, and after the plain keys.
+        plain = tuple(name for name in super().preferred_keys if "-cert-" not in name)
+        certificates = tuple(f"{name}-cert-v01@openssh.com" for name in plain)
+        return (*certificates, *plain) if self._certified else plain
+
+
+class Bell(threading.Event):
+    """An event that paramiko can set, but not clear."""
+
+    def clear(self) -> None:
+        pass
+
+    def reset(self) -> None:
+        super().clear()
+
+
+def prepare_channel(channel: paramiko.Channel) -> Bell:
+    """Mend the races of a new channel; returns a bell that either output rings."""
+    # paramiko would clear one event for both when one output is empty, while the other may not be.
+    bell = Bell()
+    channel.in_buffer.set_event(bell)
+    channel.in_stderr_buffer.set_event(bell)
+    # paramiko clears this event after it saw the channel open. If the connection ends in between,
+    # it waits forever for an answer to the command.
+    channel.event = Bell()
+    # paramiko builds a message under this lock but sends it afterwards, so its answer to the host's close
+    # can go out first. sshd then ends the connection, with all commands on it. Reentrant, the lock can be
+    # held until the message is sent.
+    channel.lock = threading.RLock()  # type: ignore[assignment]
+    channel.out_buffer_cv = threading.Condition(channel.lock)
+    return bell
+
+
+def send(channel: paramiko.Channel, data: bytes) -> int:
+    """As ``Channel.send``, but never after the channel's close."""
+    with channel.lock:
+        return channel.send(data)
+
+
+def send_end(channel: paramiko.Channel) -> None:
+    """As ``Channel.shutdown_write``, but never after the channel's close."""
+    with channel.lock:
+        channel.shutdown_write()
+
+
+class Agent(AgentSSH):
+    """The ssh-agent on any socket; paramiko's own class supports only SSH_AUTH_SOCK and has no timeout."""
+
+    def __init__(self, path: str, timeout: float) -> None:
+        super().__init__()
+        connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+        try:
+            connection.settimeout(timeout)
+            connection.connect(path)
+            self._connect(connection)  # type: ignore[attr-defined]
+        except BaseException:
+            connection.close()
+            raise
+
+    def close(self) -> None:
+        self._close()  # type: ignore[attr-defined]
+
+
+def confine_match_exec() -> None:
+    """paramiko runs ``Match exec`` of ssh_config by invoke, with our keyboard and screen and no timeout."""
+
+    def run(command: str, **_: object) -> SimpleNamespace:
+        try:
+            done = subprocess.run(
+                command, shell=True, stdin=subprocess.DEVNULL, capture_output=True, timeout=5.0
+            )
+        except subprocess.TimeoutExpired:
+            return SimpleNamespace(ok=False)
+        return SimpleNamespace(ok=done.returncode == 0)
+
+    paramiko.config.invoke = SimpleNamespace(run=run)  # type: ignore[attr-defined]
