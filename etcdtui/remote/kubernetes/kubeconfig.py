@@ -1,4 +1,8 @@
-"""Selection and reading of the kubeconfig, including the call of its login program."""
+"""Selection and reading of the kubeconfig, including the call of its login program.
+
+The Kubernetes library merges the files and loads the credentials. It differs from kubectl in the current
+context, ignores impersonation and a proxy's login, and would wait for a login program without limit.
+"""
 
 from __future__ import annotations
 
@@ -28,10 +32,6 @@ from etcdtui.text import clean, listed
 Stamps = tuple[tuple[int, int] | None, ...]
 """Mtime (ns) and size in bytes of each kubeconfig; None for a missing file."""
 
-# These modules of the library have no type annotations.
-_CONFIG: Any = config
-_KUBE_CONFIG: Any = kube_config
-
 _LOADING = threading.Lock()
 """The library shares temporary files of certificates between threads, before it has written them."""
 
@@ -49,7 +49,7 @@ def load(settings: Any, kubeconfig: str | None, context: str | None, program: Lo
     paths = os.path.expanduser(kubeconfig) if kubeconfig else found()
     if not paths:
         try:
-            _CONFIG.load_incluster_config(client_configuration=settings)
+            config.load_incluster_config(client_configuration=settings)
         except config.ConfigException as exc:
             raise ConfigError(
                 "There is no kubeconfig (neither KUBECONFIG nor ~/.kube/config), and this is no pod.",
@@ -65,19 +65,23 @@ def load(settings: Any, kubeconfig: str | None, context: str | None, program: Lo
             f"The kubeconfig {paths} names no current context.",
             "Choose one with: oc config use-context NAME, or name it with context in the configuration.",
         )
-    merged = _KUBE_CONFIG.KubeConfigMerger(paths).config
+    merged: Any = kube_config.KubeConfigMerger(paths).config
     known = [str(named["name"]) for named in merged["contexts"].value]
     if chosen not in known:
         raise ConfigError(f"The kubeconfig {paths} has no context {chosen!r}.", f"It has: {listed(known)}.")
-    kubectl_rules.apply(*_places(merged, chosen))
-    expires = _log_in(merged, chosen, program)
-    loader = _KUBE_CONFIG.KubeConfigLoader(merged, active_context=chosen, config_base_path=None)
+    active = merged["contexts"].get_with_name(chosen)["context"]
+    cluster = merged["clusters"].get_with_name(active["cluster"])["cluster"]
+    entry = merged["users"].get_with_name(active.safe_get("user"), safe=True)
+    user = entry["user"] if entry and entry.safe_get("user") else None
+    kubectl_rules.apply(cluster, user)
+    expires = _log_in(cluster, user, program)
+    loader = kube_config.KubeConfigLoader(merged, active_context=chosen, config_base_path=None)
     with _LOADING:
         loader.load_and_set(settings)
     _check_server(settings.host, paths)
     _choose_proxy(settings)
-    settings.impersonation = _impersonation(merged, chosen)
-    settings.namespace = str(_user(merged, chosen)[0].safe_get("namespace") or "")
+    settings.impersonation = _impersonation(user)
+    settings.namespace = str(active.safe_get("namespace") or "")
     expires = expires or getattr(loader, "expiry", None)
 
     def check(_: Any) -> None:
@@ -94,8 +98,7 @@ def impersonation(settings: Any) -> list[tuple[str, str]]:
     return getattr(settings, "impersonation", [])
 
 
-def _impersonation(merged: Any, context: str | None) -> list[tuple[str, str]]:
-    user = _user(merged, context)[1]
+def _impersonation(user: Any) -> list[tuple[str, str]]:
     given = user.value if user is not None and isinstance(user.value, dict) else {}
     headers = [(header, str(given[key])) for key, header in _IMPERSONATE.items() if given.get(key)]
     headers += [("Impersonate-Group", str(group)) for group in given.get("as-groups") or ()]
@@ -163,32 +166,17 @@ def _proxy_login(url: str | None) -> Any:
     return make_headers(proxy_basic_auth=words.encode().decode("latin-1"))  # it encodes as Latin-1
 
 
-def _places(merged: Any, context: str | None) -> tuple[Any, Any]:
-    """The cluster and the user of a context."""
-    named, user = _user(merged, context)
-    return merged["clusters"].get_with_name(named["cluster"])["cluster"], user
-
-
-def _user(merged: Any, context: str | None) -> tuple[Any, Any]:
-    """The active context and the settings of its user; None if it has no user."""
-    named = merged["contexts"].get_with_name(context or merged["current-context"])["context"]
-    user = merged.safe_get("users") and merged["users"].get_with_name(named.safe_get("user"), safe=True)
-    return named, user["user"] if user and user.safe_get("user") else None
-
-
-def _log_in(merged: Any, context: str | None, program: LoginProgram) -> datetime | None:
+def _log_in(cluster: Any, user: Any, program: LoginProgram) -> datetime | None:
     """Run the login program and put its credentials into the user's settings; returns their expiry."""
-    settings = _user(merged, context)[1]
-    if settings is None or "exec" not in settings or any(key in settings for key in _BEFORE_EXEC):
+    if user is None or "exec" not in user or any(key in user for key in _BEFORE_EXEC):
         return None
-    cluster = _places(merged, context)[0]
-    folder = os.path.dirname(os.path.abspath(settings.path)) if settings.path else ""
-    got = program.run(settings.value.pop("exec"), cluster.value, folder)
+    folder = os.path.dirname(os.path.abspath(user.path)) if user.path else ""
+    got = program.run(user.value.pop("exec"), cluster.value, folder)
     if got.token:
-        settings.value["token"] = got.token
+        user.value["token"] = got.token
     if got.certificate:
         for key, text in (("client-certificate-data", got.certificate), ("client-key-data", got.key)):
-            settings.value[key] = base64.b64encode(text.encode()).decode()
+            user.value[key] = base64.b64encode(text.encode()).decode()
     with contextlib.suppress(ValueError):
         return datetime.fromisoformat(got.expires)
     return None
