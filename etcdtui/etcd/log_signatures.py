@@ -45,7 +45,8 @@ _KNOWN = (
     _known(
         "wiped",
         94,
-        r"tocommit\(\d+\) is out of range|was the raft log corrupted, truncated, or lost"
+        # A new log has at most an entry for each member; a longer one has lost its end.
+        r"tocommit\(\d+\) is out of range \[lastIndex\(\d\)"
         r"|dataDir has been destroyed and must be removed from the cluster",
         "its data was deleted",
     ),
@@ -75,6 +76,7 @@ _KNOWN = (
         "wal",
         90,
         r"wal(pb)?: .*(crc mismatch|not found|unexpected|corrupt)|state\.commit \d+ is out of range"
+        r"|tocommit\(\d+\) is out of range"
         r"|cannot be repaired|max entry size limit exceeded",
         "write-ahead log corrupt or incomplete",
     ),

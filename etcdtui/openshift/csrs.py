@@ -16,6 +16,7 @@ from enum import StrEnum
 from typing import Any
 
 from etcdtui.errors import EtcdTuiError, NotFound
+from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift.api_objects import moment
 from etcdtui.text import age, clean, listed
@@ -27,6 +28,7 @@ V1BETA1 = "/apis/certificates.k8s.io/v1beta1/certificatesigningrequests"
 CLIENT = "kubernetes.io/kube-apiserver-client-kubelet"
 SERVING = "kubernetes.io/kubelet-serving"
 BOOTSTRAPPER = "system:serviceaccount:openshift-machine-config-operator:node-bootstrapper"
+YOUNG = 600.0  # seconds
 
 _NODE, _NODES = "system:node:", "system:nodes"
 _USAGES = {CLIENT: "client auth", SERVING: "server auth"}
@@ -72,13 +74,8 @@ class CertificateRequest:
         return self.subject.removeprefix(_NODE) if self.subject.startswith(_NODE) else ""
 
     @property
-    def brief(self) -> str:
-        """Name, requestor and purpose of a request that may be approved."""
-        return f"{clean(self.name)}: {self.wanted}"
-
-    @property
     def wanted(self) -> str:
-        """The same without its name."""
+        """Requestor and purpose of a request that may be approved."""
         which = "client" if self.signer == CLIENT else "serving"
         who = "its bootstrapper" if self.requestor == BOOTSTRAPPER else "itself"
         return f"{which} certificate of {clean(self.node)}, requested by {who}"
@@ -136,17 +133,30 @@ def parse_all(items: Iterable[Any]) -> tuple[CertificateRequest, ...]:
     return tuple(sorted(found, key=lambda r: (r.created or 0.0, r.signer != CLIENT, r.name)))
 
 
-def pending_count(get_list: Callable[[str], Iterable[Any]]) -> int:
-    """Number of pending kubelet requests; 0 if the API or the permissions do not show them."""
+def pending_count(get_list: Callable[[str], Iterable[Any]], facts: ApiFacts, now: float) -> int:
+    """Number of pending kubelet requests; 0 if the API or the permissions do not show them.
+
+    Young ones count only if they may be a control plane node's: new workers' are approved within minutes.
+    """
+    own = {f"{_NODE}{node.name}" for node in facts.nodes}
+    complete = sum(node.ready for node in facts.nodes) >= max(facts.replicas, len(facts.nodes))
+
+    def waits(item: Mapping[str, Any]) -> bool:
+        spec, created = _dict(item.get("spec")), moment(_dict(item.get("metadata")).get("creationTimestamp"))
+        if (
+            _text(spec.get("signerName")) not in _USAGES
+            or _state(_dict(item.get("status"))) is not CsrState.PENDING
+        ):
+            return False
+        return not complete or _text(spec.get("username")) in own or now - (created or 0) > YOUNG
+
     for path in (V1, V1BETA1):
         try:
-            requests = [_dict(item) for item in get_list(path)]
+            return sum(waits(_dict(item)) for item in get_list(path))
         except NotFound:
             continue
         except EtcdTuiError:
-            return 0
-        ours = [item for item in requests if _dict(item.get("spec")).get("signerName") in _USAGES]
-        return sum(_state(_dict(item.get("status"))) is CsrState.PENDING for item in ours)
+            break
     return 0
 
 

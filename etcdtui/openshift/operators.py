@@ -22,6 +22,9 @@ SECRETS = f"/api/v1/namespaces/{NAMESPACE}/secrets"
 _AT = re.compile(r"(\d{1,4}) nodes? (?:are|is) at revision (\d{1,9})")
 _AHEAD = re.compile(r"0 nodes have achieved new revision (\d{1,9})")
 
+NO_DEFRAGMENTATION = "/api/v1/namespaces/openshift-etcd-operator/configmaps/etcd-disable-defrag"
+"""The etcd operator does not defragment while this ConfigMap exists."""
+
 
 # -- secrets of a node
 

@@ -83,7 +83,8 @@ def _objects(path: Path) -> None:
 
     with closing(Api(str(path / "kubeconfig"))) as api:
         api.load()
-        _expect(path, {len(collect(api.get_list, api.get).other_nodes), pending_count(api.get_list)})
+        facts = collect(api.get_list, api.get)
+        _expect(path, {len(facts.other_nodes), pending_count(api.get_list, facts, float("inf"))})
 
 
 def _host_keys(path: Path) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final, Literal
@@ -36,12 +37,26 @@ class DiskSpace:
 class Certificate:
     """A certificate file on a host with its expiry, epoch seconds.
 
-    A CA bundle expires with its last certificate: a rotation keeps the old one beside the new, so
-    the end of the old one does no harm.
+    A CA bundle expires with the signer in use. A rotation keeps the old one beside the new, and the end of
+    one that is no longer used does no harm.
     """
 
     path: str
     not_after: float
+
+    @property
+    def bundle(self) -> bool:
+        return "/configmaps/" in self.path
+
+    @property
+    def signer(self) -> str:
+        """The secret of its authority."""
+        metrics = re.search(r"metrics-ca-bundle\.crt$|metrics-proxy-|/etcd-serving-metrics-", self.path)
+        return "etcd-metric-signer" if metrics else "etcd-signer"
+
+    def is_capped_by(self, bundle: Certificate) -> bool:
+        """Whether its signer ends no later than it does: a new certificate would gain nothing."""
+        return bundle.bundle and bundle.signer == self.signer and bundle.not_after < self.not_after + 60
 
 
 CLOCK_LIMIT: Final = 1.0  # seconds; from this difference etcd warns about a peer's clock
@@ -235,6 +250,17 @@ class ApiFacts:
 
     def condition(self, kind: str) -> Condition | None:
         return next((c for c in self.conditions if c.type == kind), None)
+
+    @property
+    def release(self) -> tuple[int, ...]:
+        """For example (4, 16); empty if unknown."""
+        match = re.match(r"(\d{1,3})\.(\d{1,3})", self.version)
+        return tuple(map(int, match.groups())) if match else ()
+
+    @property
+    def defragments(self) -> bool:
+        """Whether the etcd operator defragments by itself, unless it was told not to."""
+        return self.etcd_operator and self.release >= (4, 9) and self.topology != "SingleReplica"
 
     @property
     def etcd_operator(self) -> bool:

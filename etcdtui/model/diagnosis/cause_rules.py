@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from etcdtui.model.advice.certificate_expiry import advise_rotation
 from etcdtui.model.advice.member_return import LAGGING
 from etcdtui.model.advice.surplus_member import surplus
 from etcdtui.model.cluster.health import Level, MemberState, in_words
@@ -146,6 +147,15 @@ def _certificate(e: Evidence) -> Diagnosis | None:
     if good:
         because.append(f"{hosts_of(good)} accept it: compare the clocks and authorities of the hosts")
     sure = Sure.UNSURE if good else Sure.CERTAIN if len({t.host for t in bad}) > 1 else Sure.LIKELY
+    facts = e.row.host.facts.value if e.row.host else None
+    ends = [
+        one.not_after
+        for one in (facts.certificates if facts else ())
+        if one.bundle and one.signer == "etcd-signer"
+    ]
+    if cause is Cause.EXPIRED and ends and max(ends) < e.view.now:  # a renewal would gain nothing
+        what = f"signer of {e.name}'s certificates expired {age(e.view.now - max(ends))} ago"
+        return Diagnosis(Cause.TLS, what, tuple(because), sure, advise_rotation(e.view.api.value))
     return Diagnosis(cause, f"{kind} certificate of {e.name} {_flaw(cause, first, e)}", tuple(because), sure)
 
 

@@ -20,6 +20,7 @@ _LISTENS = 30.0  # seconds after which etcd has opened its ports, unless it wait
 BUSY = 3.0  # runnable processes for each processor from which a missing response says nothing about etcd
 _REWRITES = 300.0  # seconds without a write after which a defragmentation has failed or hangs
 PATIENCE = 300.0  # seconds for which an unreachable machine may just be rebooting
+_NEW_DATABASE = 2**20  # bytes; etcd creates a far smaller one in an empty folder
 
 _BY_SIGNATURE = {
     "removed": Cause.REMOVED,
@@ -132,12 +133,16 @@ def fatal_words(e: Evidence) -> Diagnosis | None:
     container, words = e.container, e.fatal
     if container is None or words is None or e.row.current:
         return None
-    cause = _BY_SIGNATURE[words.name]
+    cause, why = _BY_SIGNATURE[words.name], words.sentence
+    data = e.probe.own.data if e.probe.own else None
+    # Without a log etcd acts as a new member, and may begin one.
+    if cause is Cause.WIPED and data and (data.database or 0) > _NEW_DATABASE and data.wal_files in (0, 1):
+        cause, why = Cause.DAMAGED, "its write-ahead log is missing"
     code = f"exit code {container.exit_code}, " if container.exit_code is not None else ""
     ended = f"{code}{counted(container.attempt, 'restart')}"
     because = (f"its log: {words.line}", ended, *seen_by(e))
     verb = "crash-loops" if container.attempt else "cannot start"
-    return Diagnosis(cause, f"etcd on {e.name} {verb}: {words.sentence}", because, Sure.CERTAIN)
+    return Diagnosis(cause, f"etcd on {e.name} {verb}: {why}", because, Sure.CERTAIN)
 
 
 def joining(e: Evidence) -> Diagnosis | None:

@@ -67,6 +67,7 @@ class Code(StrEnum):
     NO_TIME_SERVER = "no-time-server", 4
     CERTIFICATE_EXPIRED = "certificate-expired", 2
     CERTIFICATE_EXPIRES = "certificate-expires", 4
+    SIGNER_EXPIRES = "signer-expires", 4
     LOCK_UNCONFIRMED = "lock-unconfirmed", 5
     LOCK_LEFT = "lock-left", 3
     LOCK_HELD = "lock-held", 5

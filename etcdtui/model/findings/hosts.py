@@ -6,7 +6,13 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 
 from etcdtui import text
-from etcdtui.model.advice.certificate_expiry import DAYS, secret_of
+from etcdtui.model.advice.certificate_expiry import (
+    SIGNER_CRITICAL,
+    advise_rotation,
+    find_overdue,
+    is_due,
+    secret_of,
+)
 from etcdtui.model.advice.disk_room import DiskRoom, room_of
 from etcdtui.model.advice.growth_rate import GrowthRate
 from etcdtui.model.cluster.health import ClusterHealth, not_in_cluster
@@ -262,10 +268,7 @@ def _certificates(
 
     ``failed``: keys of the findings that an expired certificate explains.
     """
-    ends = sorted(
-        (one for one in facts.certificates if one.not_after - view.now < DAYS * 86400),
-        key=lambda one: one.not_after,
-    )
+    ends = find_overdue(facts, view.now)
     expired = [one for one in ends if one.not_after < view.now]
     if expired:
         yield _expiry(view, host, expired, members, failed)
@@ -299,7 +302,7 @@ def _expiry(
         f"certificate-{host.name}-{names[0]}",
         Severity.CRITICAL if expired else Severity.WARNING,
         f"{host.name}: {sentence}",
-        f"{each}. The etcd operator renews {them} by itself while it works.",
+        f"{each}. The etcd operator renews {them} 7 months before the end: that is stuck.",
         (diagnose if expired else "") or _repair(view, own, f"renew {them}", check),
         host.name,
         member_id=members[0].id if members and (expired or own) else None,
@@ -307,4 +310,26 @@ def _expiry(
     )
 
 
-RULES: tuple[Rule, ...] = (hosts,)
+def signers(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """One finding for each signer that ends, however many hosts have it."""
+    seen = (one for host in view.hosts if host.facts.value for one in host.facts.value.certificates)
+    due = sorted(
+        (one for one in seen if one.bundle and is_due(one, view.now)), key=lambda one: -one.not_after
+    )
+    for name, end in {one.signer: one.not_after for one in due}.items():
+        left = end - view.now
+        when = f"expires in {text.age(left)}" if left > 0 else f"expired {text.age(-left)} ago"
+        stops = (
+            "members and API servers reject each other" if name == "etcd-signer" else "etcd has no metrics"
+        )
+        yield Finding(
+            Code.SIGNER_EXPIRES,
+            f"signer-{name}",
+            Severity.CRITICAL if left < SIGNER_CRITICAL * 86400 else Severity.WARNING,
+            f"The CA {name} {when}.",
+            f"From {datetime.fromtimestamp(end, UTC):%Y-%m-%d} on {stops}. No certificate outlasts it.",
+            advise_rotation(view.api.value),
+        )
+
+
+RULES: tuple[Rule, ...] = (hosts, signers)

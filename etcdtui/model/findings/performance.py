@@ -204,15 +204,17 @@ def sizes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 name,
                 effect_of=("alarm-nospace",),
             )
-        elif size > FRAGMENTED_BYTES and used and used / size < FRAGMENTED_SHARE:
+        elif used > FRAGMENTED_BYTES and used < size * FRAGMENTED_SHARE:
+            step = "Defragment at a quiet time, it blocks the member"
+            if view.api.value and view.api.value.defragments:
+                step = "Wait: the operator defragments it within minutes. If not"
             yield Finding(
                 Code.FRAGMENTED,
                 f"fragmented-{row.member.hex_id}",
                 Severity.ADVICE,
                 f"{name}: {text.size(size - used)} of the {text.size(size)} database are free pages.",
                 "Compaction freed them; the file keeps its size.",
-                "Defragment at a quiet time, it blocks the member: "
-                f"{WriteKey.DEFRAGMENTATION.shown(view.read_only)}",
+                f"{step}: {WriteKey.DEFRAGMENTATION.shown(view.read_only)}",
                 name,
             )
 

@@ -64,7 +64,7 @@ def operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 operator.name,
                 effect_of=_behind_operator(facts, health, operator.name),
             )
-        elif operator.progressing:
+        elif operator.progressing and operator.name in OPERATORS:
             yield Finding(
                 Code.OPERATOR_PROGRESSING,
                 f"rolling-{operator.name}",

@@ -97,11 +97,9 @@ class ApiWatcher(Watcher):
             self._named = True
         from etcdtui.openshift.csrs import pending_count  # the first frame needs none
 
-        facts = replace(
-            collect(api.get_list, api.get),
-            pending_csrs=pending_count(api.get_list),
-            authenticated=api.authenticated,
-        )
+        facts = collect(api.get_list, api.get)
+        pending = pending_count(api.get_list, facts, self.state.clock())
+        facts = replace(facts, pending_csrs=pending, authenticated=api.authenticated)
         self._well, self._due = True, time.monotonic() + FACTS_EVERY
         self.state.api(facts)
         self._on_nodes(facts.nodes)

@@ -309,14 +309,16 @@ def _jobs(lines: Sequence[str]) -> tuple[tuple[str, float | None], ...]:
 
 
 def _certificates(lines: Sequence[str]) -> tuple[Certificate, ...]:
-    """One entry for each file: a bundle has several lines, of which the latest expiry counts."""
-    ends: dict[str, float] = {}
-    for line in lines:
-        match = _CERTIFICATE.match(line)
-        end = openssl_date(match[1]) if match else None
-        if match and end is not None:
-            ends[match[2]] = max(end, ends.get(match[2], 0.0))
-    return tuple(Certificate(path, end) for path, end in ends.items())
+    """One entry for each file. Of a bundle's signers the latest counts, unless a member's certificate ends
+    with an earlier one: that one is still in use."""
+    matches = filter(None, map(_CERTIFICATE.match, lines))
+    found = [Certificate(match[2], end) for match in matches if (end := openssl_date(match[1])) is not None]
+    members = [one for one in found if not one.bundle]
+    used = [
+        ca for ca in found for own in members if own.is_capped_by(ca) and own.not_after < ca.not_after + 60
+    ]
+    latest = sorted(found, key=lambda one: one.not_after)
+    return tuple({one.path: one for one in (*found, *latest, *used)}.values())
 
 
 def _routable(word: str) -> str:

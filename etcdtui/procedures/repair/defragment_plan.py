@@ -18,7 +18,7 @@ from etcdtui.model.advice.defragmentation import (
 from etcdtui.model.cluster.health import advise_access, judge
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.problems import ACCESS
-from etcdtui.openshift.defragmentation import SWITCH, defragments
+from etcdtui.openshift.operators import NO_DEFRAGMENTATION
 from etcdtui.procedures.engine.debug_pods import opening
 from etcdtui.procedures.engine.procedure import ClusterAccess, Gate, Labelled, Procedure, Step
 from etcdtui.procedures.planning import PlanContext
@@ -96,10 +96,10 @@ def rebuild(kind: str, procedure_id: str, cluster: str, parameters: Mapping[str,
 def _by_itself(view: ClusterView, world: ClusterAccess) -> tuple[str, ...]:
     """A note on the automatic defragmentation by the etcd operator, if it does that."""
     facts = view.api.value
-    if facts is None or not facts.etcd_operator or not defragments(facts.version, facts.topology):
+    if facts is None or not facts.defragments:
         return ()
     try:
-        world.objects().get(SWITCH)
+        world.objects().get(NO_DEFRAGMENTATION)
     except NotFound:
         return (
             "The etcd operator defragments by itself once about half of a database is free. Waiting costs "

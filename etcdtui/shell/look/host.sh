@@ -86,8 +86,12 @@ if have openssl; then
   if [ $# -eq 0 ]; then
     for file in "$host"/secrets/etcd-all-*/*.crt; do [ -f "$file" ] && set -- "$@" "$file"; done
   fi
-  for file in "$host"/configmaps/etcd-all-bundles/server-ca-bundle.crt \
-    "$host"/configmaps/etcd-serving-ca/ca-bundle.crt; do [ -f "$file" ] && set -- "$file" "$@"; done
+  for file in "$host"/configmaps/etcd-serving-ca/ca-bundle.crt \
+    "$host"/configmaps/etcd-metrics-proxy-serving-ca/ca-bundle.crt; do
+    # Files of older releases may stay behind after an update.
+    [ -f "$file" ] && [ ! -d "$host"/configmaps/etcd-all-bundles ] && set -- "$file" "$@"
+  done
+  for file in "$host"/configmaps/etcd-all-bundles/*-ca-bundle.crt; do [ -f "$file" ] && set -- "$file" "$@"; done
   for file; do
     case $file in *"$nl"*) continue;; esac
     [ "$most" -gt 0 ] || break

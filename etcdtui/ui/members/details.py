@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any
 
 from etcdtui import text
+from etcdtui.model.advice.certificate_expiry import is_due
 from etcdtui.model.advice.database_growth import growth
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.platform import Certificate, DiskSpace
@@ -280,5 +281,5 @@ def _certificate(title: str, certificate: Certificate, now: float) -> Paragraph:
     left = certificate.not_after - now
     ends = time.strftime("%Y-%m-%d", time.gmtime(certificate.not_after))
     words = f"expired {text.age(-left)} ago" if left <= 0 else f"{text.age(left)} left"
-    role = Role.BAD if left <= 0 else Role.WARN if left < 30 * 86400 else Role.PLAIN
+    role = Role.BAD if left <= 0 else Role.WARN if is_due(certificate, now) else Role.PLAIN
     return titled(title, f"{ends}  {words}  {clean(certificate.path.rsplit('/', 1)[-1])}", role)

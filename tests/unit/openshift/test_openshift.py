@@ -482,6 +482,18 @@ class TestLook:
         assert certificate.path == str(place)
         assert certificate.not_after == pytest.approx(now + max(days) * 86400, abs=60)
 
+    @pytest.mark.parametrize(
+        "bundle", ["etcd-all-bundles/metrics-ca-bundle.crt", "etcd-metrics-proxy-serving-ca/ca-bundle.crt"]
+    )
+    def test_old_signer_counts_while_a_certificate_ends_with_it(self, master: Master, bundle: str) -> None:
+        folder, old = master.layout.host_certificates, pem(100)
+        shutil.rmtree(master.layout.at(f"{folder}/configmaps/etcd-all-bundles"), ignore_errors=True)
+        master.write(f"{folder}/configmaps/{bundle}", old + pem(1800))
+        master.write(f"{folder}/secrets/etcd-all-certs/etcd-serving-metrics-master-1.example.com.crt", old)
+        (signer,) = (one for one in self.look(master).certificates if one.bundle)
+        assert signer.signer == "etcd-metric-signer"
+        assert signer.not_after == pytest.approx(time.time() + 100 * 86400, abs=60)
+
     def test_a_certificate_that_cannot_be_read_hides_no_other(self, master: Master) -> None:
         torn = b"-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n"
         path = f"{master.layout.host_certificates}/configmaps/etcd-all-bundles/server-ca-bundle.crt"

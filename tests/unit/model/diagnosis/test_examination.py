@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -842,3 +843,28 @@ def test_learner_that_never_started_is_one_finding_without_a_vote():
     view = healthy(members=Reading(MemberList(0xC1, (*map(member, (1, 2, 3)), spare), 0xA1), NOW))
     (finding,) = [one for one in find(view, judge(view)) if one.member_id == spare.id]
     assert "does not vote" in finding.sentence
+
+
+@pytest.mark.parametrize(
+    ("log", "data", "cause"),
+    [
+        ("first-wal-file-missing", None, Cause.DAMAGED),
+        ("middle-wal-file-missing", None, Cause.DAMAGED),
+        ("last-wal-file-missing", None, Cause.DAMAGED),
+        ("commit-out-of-range", None, Cause.DAMAGED),
+        ("no-wal-file", DataSeen("/var/lib/etcd", True, 92 << 20, 0), Cause.DAMAGED),
+        ("no-wal-file", DataSeen("/var/lib/etcd", True, 20480, 0), Cause.WIPED),
+    ],
+)
+def test_real_last_words_about_the_wal_tell_damage_from_deleted_data(log, data, cause):
+    lines = (Path(__file__).parents[3] / f"data/last-words/3.5.1-{log}.log").read_text().splitlines()
+    seen = look(DOWN, probe(tries(REFUSED), own(ended(2, *lines), data=data)))
+    assert (seen.cause, seen.advice) == (cause, Advice.REPLACE)
+
+
+def test_no_renewal_is_advised_when_the_signer_has_expired():
+    signer = Certificate("/c/configmaps/etcd-all-bundles/server-ca-bundle.crt", NOW - 3600)
+    third = host(3, facts=Reading(replace(host(3).facts.value, certificates=(signer,)), NOW))
+    view = view_of(gone(3, Fault.TLS), hosts=(host(1), host(2), third))
+    tried = tries(Problem(Fault.TLS, "expired"), certificate=GOOD, verified=10, connected=True)
+    assert look(view, probe(tried, own(RUNNING))).cause is Cause.TLS

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from etcdtui.model.advice.certificate_expiry import expiring
 from etcdtui.model.backups.host_files import FoundFile
 from etcdtui.model.cluster.health import Level, judge
 from etcdtui.model.cluster.latency import LatencySeries
@@ -405,6 +406,68 @@ def test_slow_host_agrees_with_the_others_within_its_round_trip() -> None:
     assert codes(healthy(hosts=(slow, host(2), host(3))), *CLOCKS) == [Code.CLOCK_OFF]
     others = (changed(n, clock_offset=-30.0) for n in (2, 3))
     assert codes(healthy(hosts=(slow, *others)), *CLOCKS) == [Code.LOCAL_CLOCK_OFF]
+
+
+def with_certificates(signer: int, own: int, version: str = "4.16.3") -> ClusterView:
+    """A cluster whose signer and peer certificates end in that many days."""
+    bundle = Certificate("/c/configmaps/etcd-all-bundles/server-ca-bundle.crt", NOW + signer * 86400)
+    peers = {n: Certificate(f"/c/secrets/etcd-peer-masternode{n}.crt", NOW + own * 86400) for n in (1, 2, 3)}
+    hosts = tuple(changed(n, certificates=(bundle, peer)) for n, peer in peers.items())
+    return healthy(hosts=hosts, api=api(version=version))
+
+
+CERTIFICATES = (Code.SIGNER_EXPIRES, Code.CERTIFICATE_EXPIRES, Code.CERTIFICATE_EXPIRED)
+
+
+@pytest.mark.parametrize(
+    ("days", "severities"),
+    [
+        (731, []),
+        (729, [Severity.WARNING]),
+        (364, [Severity.CRITICAL]),
+        (20, [Severity.CRITICAL]),
+        (-1, [Severity.CRITICAL]),
+    ],
+)
+def test_signer_that_ends_is_one_finding_without_a_renewal(days: int, severities: list[Severity]) -> None:
+    view = with_certificates(signer=days, own=days)
+    told = [(f.code, f.severity, f.member_id) for f in found(view) if f.code in CERTIFICATES]
+    assert told == [(Code.SIGNER_EXPIRES, severity, None) for severity in severities]
+    assert not expiring(view.hosts[0].facts.value, "masternode1", NOW)
+
+
+def test_advice_on_a_signer_depends_on_the_release() -> None:
+    views = (with_certificates(300, 300, version) for version in ("4.15.2", "4.16.3", "4.17.0"))
+    assert len({one(view, "signer").next_step for view in views}) == 3
+
+
+def test_member_certificate_is_overdue_half_a_year_before_its_end() -> None:
+    assert not codes(with_certificates(signer=1500, own=210), *CERTIFICATES)
+    assert codes(with_certificates(signer=1500, own=179), *CERTIFICATES) == [Code.CERTIFICATE_EXPIRES] * 3
+
+
+@pytest.mark.parametrize(("name", "count"), [("kube-apiserver", 1), ("dns", 0)])
+def test_rollout_is_a_finding_only_for_the_control_plane(name: str, count: int) -> None:
+    view = healthy(api=api(operators=(OperatorFacts(name, True, True, False),)))
+    assert len(codes(view, Code.OPERATOR_PROGRESSING)) == count
+
+
+@pytest.mark.parametrize(("commit", "code"), [(0.3, Code.DISK_LATENCY), (0.6, Code.DISK_SLOW)])
+def test_slow_commit_is_a_warning_from_the_limit_of_the_alert(commit: float, code: Code) -> None:
+    metrics = Reading(DiskMetrics(0.004, commit, 0.002, 1, 8 * 1024 * MIB, 10.0), NOW)
+    view = with_endpoints(endpoint(1, metrics=metrics), endpoint(2), endpoint(3))
+    assert codes(view, Code.DISK_LATENCY, Code.DISK_SLOW) == [code]
+
+
+def test_free_pages_count_by_the_part_in_use_and_are_left_to_the_operator() -> None:
+    def fragmented(used: int, **facts: object) -> list[str]:
+        first = endpoint(1, status=Reading(status(1, db_size=400 * MIB, db_in_use=used * MIB), NOW))
+        view = healthy(endpoints=(first, endpoint(2), endpoint(3)), api=api(**facts))
+        return [f.next_step.split()[0] for f in found(view) if f.code is Code.FRAGMENTED]
+
+    assert fragmented(90) == []
+    assert fragmented(110) == ["Wait:"]
+    assert fragmented(110, version="4.8.2") == fragmented(110, topology="SingleReplica") == ["Defragment"]
 
 
 def test_certificates_that_expire_together_are_one_finding() -> None:

@@ -1,0 +1,29 @@
+"""Which pending certificate requests are worth a finding."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+
+import pytest
+
+from etcdtui.openshift.csrs import BOOTSTRAPPER, CLIENT, pending_count
+from tests.views import NOW, api
+
+
+@pytest.mark.parametrize(
+    ("age", "requestor", "replicas", "count"),
+    [
+        (30, BOOTSTRAPPER, 3, 0),
+        (30, "system:node:worker1", 3, 0),
+        (900, BOOTSTRAPPER, 3, 1),
+        (30, "system:node:masternode1", 3, 1),
+        (30, BOOTSTRAPPER, 4, 1),
+    ],
+)
+def test_young_request_counts_only_if_it_may_be_of_the_control_plane(age, requestor, replicas, count):
+    created = f"{datetime.fromtimestamp(NOW - age, UTC):%Y-%m-%dT%H:%M:%SZ}"
+    request = {
+        "metadata": {"creationTimestamp": created},
+        "spec": {"signerName": CLIENT, "username": requestor},
+    }
+    assert pending_count(lambda path: [request], api(replicas=replicas).value, NOW) == count
