@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from etcdtui.refusals import Refusal
+from etcdtui.way_on import WayOn
 
 
 class EtcdTuiError(Exception):
@@ -141,11 +142,13 @@ class Invalid(EtcdTuiError):
 
 
 class NotAllowed(EtcdTuiError):
-    """etcdtui refuses; the message says why and what would have happened."""
+    """etcdtui refuses; the message says why and what would have happened. ``way`` gives the hint."""
 
-    def __init__(self, message: str, hint: str = "", *, code: Refusal = Refusal.UNSPECIFIED) -> None:
-        super().__init__(message, hint)
-        self.code = code
+    def __init__(
+        self, message: str, hint: str = "", *, code: Refusal = Refusal.UNSPECIFIED, way: WayOn | None = None
+    ) -> None:
+        super().__init__(message, hint or (way.sentence if way else ""))
+        self.code, self.way = code, way
 
 
 class NothingToDo(NotAllowed):

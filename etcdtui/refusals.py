@@ -27,4 +27,6 @@ class Refusal(StrEnum):
     OTHER_CLUSTER = "other-cluster"
     OTHER_HOST = "other-host"
     LOCKED = "locked"
+    NO_REPAIR = "no-repair"
+    MEMBER_UNHEALTHY = "member-unhealthy"
     UNREADABLE_RECORD = "unreadable-record"

@@ -10,9 +10,9 @@ from typing import Any, cast
 
 from etcdtui.errors import ConfigError, Unreachable
 from etcdtui.etcd.commands import ClientAccess
+from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.probe import Probe
 from etcdtui.monitoring import Cluster
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.engine import Engine, Intervals

@@ -10,8 +10,8 @@ from typing import Any
 from etcdtui.errors import NotFound, Unreachable
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.cluster.platform import Condition, NodeFacts, OperatorWord, PodFacts
+from etcdtui.model.cluster.probe import HostSeen, Port, Probe, Try
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.probe import HostSeen, Port, Probe, Try
 from etcdtui.model.members import Member, MemberList
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading

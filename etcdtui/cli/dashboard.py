@@ -37,6 +37,7 @@ def open_dashboard(config: ClusterConfig, *, mouse: bool, watch: Watch | None = 
     from etcdtui.ui.app import EtcdTui
 
     cluster = cluster_of(config)
+    cluster.keep_diagnosing()
     operations = Operations(cluster, state_directory())
     app = EtcdTui(watch(cluster) if watch else cluster, operations)
     try:

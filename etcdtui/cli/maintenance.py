@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from etcdtui.cli.cluster import cluster_config
 from etcdtui.cli.options import UNKNOWN, Commands, Shared
-from etcdtui.cli.session import GOOD, PLACES, SHORT, member_called, opened
+from etcdtui.cli.session import DIAGNOSIS, GOOD, PLACES, SHORT, member_called, opened
 from etcdtui.errors import NotAllowed
 from etcdtui.terminal_output import fitted
 from etcdtui.text import clean
@@ -35,9 +35,11 @@ def _run(options: argparse.Namespace) -> int:
 def maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int:
     """Exit codes 0: it may go down now; 1: it may not; 3: unknown."""
     from etcdtui.model.advice.maintenance import may_take_down
+    from etcdtui.monitoring.diagnoses import diagnose_members
 
     with opened(config) as (cluster, _):
-        view = cluster.look_at_places(PLACES)
+        cluster.look_at_places(PLACES)
+        view = diagnose_members(cluster, DIAGNOSIS)
         try:
             member = member_called(view, node)
         except NotAllowed as unknown:

@@ -27,6 +27,7 @@ SETTLE = 10.0  # seconds for all sources to respond
 LONGEST = 30.0  # seconds until etcd is asked, while a way to it is still being tried
 SSH_LATE = 3.0  # additional seconds for SSH where the API was faster, for example behind a jump host
 STORES = 1.0  # additional seconds for stores, where the result does not depend on them
+DIAGNOSIS = 10.0  # seconds for the causes of unhealthy members, where the result does not depend on them
 PLACES = 60.0  # seconds for all stores to be listed
 # kinds of procedures that take a backup first, unless there is a recent one
 _BACKED_UP = frozenset({"nospace"})

@@ -5,10 +5,11 @@ from __future__ import annotations
 import argparse
 import json
 import sys
+from dataclasses import replace
 
 from etcdtui.cli.cluster import cluster_config, cluster_of
 from etcdtui.cli.options import UNKNOWN, Commands, Shared
-from etcdtui.cli.session import LONGEST, STORES, await_sources
+from etcdtui.cli.session import DIAGNOSIS, LONGEST, STORES, await_sources
 from etcdtui.terminal_output import fitted
 from etcdtui.text import clean
 
@@ -54,6 +55,7 @@ def _run(options: argparse.Namespace) -> int:
     from etcdtui.cli.status_text import as_json, as_lines
     from etcdtui.model.cluster.health import judge
     from etcdtui.model.findings.all_rules import find
+    from etcdtui.monitoring.diagnoses import diagnose_members
     from etcdtui.monitoring.readiness import DOUBT, is_confirmed, places_listed
 
     config = cluster_config(options)
@@ -69,6 +71,8 @@ def _run(options: argparse.Namespace) -> int:
         await_sources(cluster, timeout, longest)
         cluster.wait(places_listed, min(STORES, options.timeout or STORES))
         view = cluster.wait(lambda later: is_confirmed(later) and not judge(later).doubtful, DOUBT)
+        # The verdict stays the confirmed one.
+        view = replace(view, probes=diagnose_members(cluster, options.timeout or DIAGNOSIS).probes)
     finally:
         cluster.close()
     health = judge(view)

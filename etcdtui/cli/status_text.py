@@ -11,6 +11,7 @@ from etcdtui.model.cluster.backup_inventory import foreign_to, last_proven
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.topology import tolerance
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.diagnosis.report import get_diagnosis
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.findings.headline import headline
 from etcdtui.model.readings import Reading
@@ -39,7 +40,7 @@ def as_json(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, .
         "leader": leader.member.name if leader else None,
         "asked_through": view.speaking or None,
         "platform_version": api.version if api else None,
-        "members": [_member(row) for row in health.members],
+        "members": [_member(view, row) for row in health.members],
         "hosts": [_host(host, view.now) for host in view.hosts],
         "api": _source(view.api, view.now) if view.api_configured else None,
         "backups": [
@@ -104,13 +105,14 @@ def as_lines(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, 
         yield "  Keys and :commands work on the screen: run etcdtui."
 
 
-def _member(row: MemberHealth) -> dict[str, Any]:
+def _member(view: ClusterView, row: MemberHealth) -> dict[str, Any]:
     status = row.status
     endpoint = row.endpoint
     return {
         "id": row.member.hex_id,
         "name": row.member.name,
         "state": row.state.value,
+        "cause": seen.cause if (seen := get_diagnosis(view, row.member.id)) else None,
         "role": row.role or None,
         "learner": row.member.learner,
         "client_urls": list(row.member.client_urls),

@@ -11,8 +11,8 @@ from etcdtui.model.diagnosis.report import examine
 
 if TYPE_CHECKING:
     from etcdtui.errors import HostKeyUnknown
+    from etcdtui.model.cluster.probe import Probe
     from etcdtui.model.cluster.view import ClusterView
-    from etcdtui.model.diagnosis.probe import Probe
     from etcdtui.monitoring import Cluster
     from etcdtui.monitoring.command_log import CommandRecord
     from etcdtui.monitoring.live_keys import LiveKeys

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
-from etcdtui.model.diagnosis.probe import Signature
+from etcdtui.model.cluster.probe import Signature
 from etcdtui.text import clean
 
 WINDOW = 30.0  # seconds before the last line that belong to the end of a process

@@ -15,6 +15,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.command_log import CommandLog, CommandRecord
 from etcdtui.monitoring.connections import ApiWay, Connect, connect
+from etcdtui.monitoring.diagnoses import DiagnosisWatcher
 from etcdtui.monitoring.host_way import HostWay
 from etcdtui.monitoring.host_ways import HostWays
 from etcdtui.monitoring.readiness import begun, places_listed
@@ -29,7 +30,7 @@ from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.stores.factory import open_backup_locations
 
 if TYPE_CHECKING:
-    from etcdtui.model.diagnosis.probe import Probe
+    from etcdtui.model.cluster.probe import Probe
     from etcdtui.monitoring.live_keys import LiveKeys
     from etcdtui.remote.kubernetes.api import Api
 
@@ -78,6 +79,10 @@ class Cluster:
         """Start watching. Returns at once; ``on_change`` is called from other threads."""
         self._state.listen(on_change)
         self._watched.start()
+
+    def keep_diagnosing(self) -> None:
+        """From now on, views have the diagnoses of unhealthy members."""
+        self._watched.watch(DiagnosisWatcher(self._state, self))
 
     def close(self) -> None:
         """Close every watcher and connection; calls under way end with an error."""

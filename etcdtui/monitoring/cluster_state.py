@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationView
 from etcdtui.model.cluster.platform import ApiFacts
+from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.cluster.view import BACKUP_AGE, ClusterView, EndpointView, HostView
 from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.model.members import MemberList
@@ -48,6 +49,7 @@ class ClusterState:
         self._api: Reading[ApiFacts] = Reading()
         self._stored_openshift = ClusterVersion()
         self._places: dict[Location, LocationView] = {}
+        self._probes: Mapping[int, Probe] = {}
         self._speaking = ""
         self._voices = 0
         self._seen_from: tuple[str, ...] = ()
@@ -77,6 +79,7 @@ class ClusterState:
                 places=tuple(self._places.values()),
                 max_backup_age=self._constants.max_backup_age,
                 stored_openshift=self._stored_openshift,
+                probes=self._probes,
             )
 
     def wait(self, settled: Callable[[ClusterView], bool], timeout: float) -> ClusterView:
@@ -187,6 +190,13 @@ class ClusterState:
         """OpenShift's cluster ID and release as stored in etcd, or remembered from an earlier run."""
         with self._lock:
             self._stored_openshift = found
+        self._tell()
+
+    def set_probe(self, member_id: int, probe: Probe | None) -> None:
+        """Record the probe of a member, or forget it."""
+        with self._lock:
+            others = {one: kept for one, kept in self._probes.items() if one != member_id}
+            self._probes = others if probe is None else {**others, member_id: probe}
         self._tell()
 
     def add_place(self, place: Location) -> None:

@@ -15,8 +15,8 @@ from typing import Any, Protocol
 from urllib.parse import urlsplit
 
 from etcdtui.errors import EtcdTuiError, NotFound, UnexpectedOutput
+from etcdtui.model.cluster.probe import ContainerSeen, HostSeen, Port, Probe, Try
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.diagnosis.probe import ContainerSeen, HostSeen, Port, Probe, Try
 from etcdtui.model.diagnosis.report import settled
 from etcdtui.model.members import Member
 from etcdtui.model.problems import Fault, Problem

@@ -97,16 +97,16 @@ class WatchList:
             for name, address in remembered.hosts:
                 self._add_found(name, address)
         self._named.set()
-        self._watch(QuorumRecheck(self._state, self.selector), *self._places.near)
-        self._watch(StoredVersionWatcher(self._state, self.selector, self.remember))
+        self.watch(QuorumRecheck(self._state, self.selector), *self._places.near)
+        self.watch(StoredVersionWatcher(self._state, self.selector, self.remember))
         if self._config.kubeconfig is not None:
             # Importing kubernetes slows every thread, so it waits for the verdict.
             self._state.wait(lambda view: self._closed or verdict_due(view), GIVE_WAY)
             login = self._config.kubeconfig or None, self._config.context
-            self._watch(ApiWatcher(*login, self._state, self.nodes_told, self.api_answered))
-        self._watch(*self._places.stores)
+            self.watch(ApiWatcher(*login, self._state, self.nodes_told, self.api_answered))
+        self.watch(*self._places.stores)
 
-    def _watch(self, *watchers: Watcher) -> None:
+    def watch(self, *watchers: Watcher) -> None:
         with self._lock:
             if self._closed:
                 return
@@ -134,7 +134,7 @@ class WatchList:
             self._links[host.name] = link
             self._lookers[host.name] = watcher
         self.roster.add(host)
-        self._watch(link, watcher)
+        self.watch(link, watcher)
 
     def _add_found(self, name: str, address: str) -> None:
         """Add a discovered host, unless it is a known one under another name."""

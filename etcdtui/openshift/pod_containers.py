@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from etcdtui.etcd.log_signatures import recognise, spoken
-from etcdtui.model.diagnosis.probe import ContainerSeen
+from etcdtui.model.cluster.probe import ContainerSeen
 from etcdtui.openshift.api_objects import moment
 from etcdtui.openshift.host.etcd_startup import own_url, startup
 from etcdtui.openshift.host.probe_output import SHOWN, speaking

@@ -103,7 +103,7 @@ STOP = _key("x", "stop", "Stop", "Stop what is being read in the background", sh
 
 RESTORE = [
     _key("enter", "go_on", "Backup…", "Choose a backup to restore", show=True, shown_as="⏎"),
-    _key("s", "start", "Start…", "Diagnose the stopped member, to start it", show=True),
+    _key("s", "start", "Start…", "Diagnose the member, to start or repair it", show=True),
     _key("X", "replace", "Replace…", "Plan the replacement of the member", show=True),
     _key("Q", "quorum", "Quorum…", "Plan a quorum restore, which needs no backup", show=True),
     _key("d", "details", "Details", "The data of every member, and all backups", show=True),

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from etcdtui.model.cluster.key_hashes import Comparison
-    from etcdtui.model.diagnosis.probe import Probe
+    from etcdtui.model.cluster.probe import Probe
     from etcdtui.monitoring.command_log import CommandRecord
     from etcdtui.procedures.backup.inspect import LiveKeys
     from etcdtui.procedures.journal.reader import RunRecord

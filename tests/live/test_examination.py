@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.model.cluster.health import MemberState
-from etcdtui.model.diagnosis.probe import Probe
+from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.diagnosis.report import Advice, Case, Cause, Examination, Outcome, Sure, examine
 from tests.live.labs import Lab
 from tests.live.watched import Seen, Watched, watched

@@ -20,8 +20,8 @@ from etcdtui.model.cluster.platform import (
     OperatorWord,
     PodFacts,
 )
+from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView, Transport
-from etcdtui.model.diagnosis.probe import Probe
 from etcdtui.model.members import DiskMetrics, EndpointStatus, Member, MemberList
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading

@@ -12,8 +12,8 @@ from textual import events
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.platform import OperatorWord
+from etcdtui.model.cluster.probe import ContainerSeen, HostSeen, Probe, Signature
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.probe import ContainerSeen, HostSeen, Probe, Signature
 from etcdtui.model.members import MemberList
 from etcdtui.model.readings import Reading
 from etcdtui.procedures.member.leadership import LeadershipRequest

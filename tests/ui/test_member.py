@@ -12,7 +12,7 @@ from frames import assert_frame
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd.log_signatures import recognise
 from etcdtui.model.cluster.platform import DiskSpace
-from etcdtui.model.diagnosis.probe import ContainerSeen, DataSeen, HostSeen, Page, Port, Probe, Shown, Try
+from etcdtui.model.cluster.probe import ContainerSeen, DataSeen, HostSeen, Page, Port, Probe, Shown, Try
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.ui.members.screen import STALE

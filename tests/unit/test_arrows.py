@@ -25,7 +25,7 @@ def test_the_import_contracts_hold() -> None:
 
 @pytest.mark.parametrize("room", ["model", "etcd", "errors.py"])
 def test_the_nouns_and_the_parsers_know_the_standard_library_only(room: str) -> None:
-    ours = {"etcdtui.model", "etcdtui.etcd", "etcdtui.text", "etcdtui.errors", "etcdtui.refusals"}
+    ours = {f"etcdtui.{name}" for name in ("model", "etcd", "text", "errors", "refusals", "way_on")}
     ours |= {"google_crc32c"} if room == "etcd" else set()  # etcd's hash of a snapshot
     path = ROOT / "etcdtui" / room
     for file in sorted(path.rglob("*.py")) if path.is_dir() else [path]:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from functools import lru_cache
 
-from etcdtui.model.advice.growth_rate import growing
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.backup_inventory import identity_of
+from etcdtui.model.cluster.growth_rate import growing
 from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.members import Member

@@ -6,9 +6,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from etcdtui.model.advice.member_return import LAGGING
 from etcdtui.model.cluster.etcd_versions import defragmentation_defect
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState, in_words, judge
+from etcdtui.model.cluster.member_state import LAGGING
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import FRESH_API, FRESH_ETCDCTL, ClusterView
 from etcdtui.text import clean, grouped, listed, size

@@ -10,19 +10,21 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from etcdtui.model.advice.departures import departures
-from etcdtui.model.advice.member_return import AWAY, LAGGING, pod_ready, spare
+from etcdtui.model.advice.member_return import AWAY, pod_ready, spare
 from etcdtui.model.advice.next_leader import heir
+from etcdtui.model.advice.next_step import advise_member, describe_trouble
 from etcdtui.model.advice.reasons import Reason, Weight, no, ok, warn
-from etcdtui.model.advice.surplus_member import surplus
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.backup_inventory import foreign_to, last_proven
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState, in_words, judge
 from etcdtui.model.cluster.lock import Lock
+from etcdtui.model.cluster.member_state import LAGGING
 from etcdtui.model.cluster.platform import OPERATORS, ApiFacts
 from etcdtui.model.cluster.quorum import Quorum, quorum_of
 from etcdtui.model.cluster.topology import keeper
 from etcdtui.model.cluster.view import FRESH_API, FRESH_ETCDCTL, FRESH_HOST, ClusterView
 from etcdtui.model.write_keys import WriteKey
+from etcdtui.refusals import Refusal
 from etcdtui.text import age, clean, counted, grouped, listed
 
 FRESH_PLACE = 900.0  # seconds for which the listing of a backup location off the cluster counts as current
@@ -54,8 +56,8 @@ def may_take_down(view: ClusterView, member_id: int, *, leadership_moves: bool =
         return MaintenanceVerdict(False, sentence, (Reason(Weight.NO, sentence),))
     name = row.member.label
     if row.state in AWAY or row.state is MemberState.UNSTARTED:
-        sentence = f"{name} {in_words(row.state)}. Take no other node down until it is healthy."
-        return MaintenanceVerdict(False, sentence, (Reason(Weight.NO, sentence),))
+        sentence = f"{describe_trouble(view, row)}. Take no other node down until it is healthy."
+        return MaintenanceVerdict(False, sentence, (_refuse_for(view, health, row),))
     case = _Case(view, health, row, leadership_moves)
     # Where something else manages etcd, the other rules do not hold.
     reasons = tuple(_keeper(case)) or tuple(reason for rule in _RULES for reason in rule(case))
@@ -186,13 +188,17 @@ def _itself(case: _Case) -> Iterator[Reason]:
         yield warn(f"{case.name} {in_words(state)} already.")
 
 
+def _refuse_for(view: ClusterView, health: ClusterHealth, row: MemberHealth) -> Reason:
+    way = advise_member(view, health, row)
+    return Reason(Weight.NO, f"{describe_trouble(view, row)}. {way.sentence}", Refusal.MEMBER_UNHEALTHY, way)
+
+
 def _the_others(case: _Case) -> Iterator[Reason]:
     good = []
     for row in case.others:
         name = row.member.label
         if not row.well or not row.current:
-            verb = "remove" if surplus(case.view, row.member) else "repair"
-            yield no(f"{name} {in_words(row.state)}: {verb} it first.")
+            yield _refuse_for(case.view, case.health, row)
         elif row.lag is None:
             yield no(f"The lag of {name} is unknown.")
         elif row.lag > LAGGING:
@@ -205,7 +211,8 @@ def _the_others(case: _Case) -> Iterator[Reason]:
         yield ok(f"{listed(good)} {'is' if len(good) == 1 else 'are'} healthy.")
     for row in case.health.members:
         if row.member.learner and row.member.id != case.row.member.id:
-            yield warn(f"{row.member.label} is a learner: the members are being changed.")
+            changing = warn(f"{row.member.label} is a learner: the members are being changed.")
+            yield changing if row.member.started else _refuse_for(case.view, case.health, row)
 
 
 def _leadership(case: _Case) -> Iterator[Reason]:
@@ -288,7 +295,6 @@ def _nodes(case: _Case, facts: ApiFacts) -> Iterator[Reason]:
         name = row.member.name
         if not row.member.started:
             good = False
-            yield no(f"The member {row.member.hex_id} never started: start or remove it first.")
             continue
         if name not in known:
             good = False

@@ -10,10 +10,10 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import dataclass
 
-from etcdtui.model.advice.surplus_member import surplus
 from etcdtui.model.cluster.etcd_versions import parse
 from etcdtui.model.cluster.health import Level, MemberHealth, MemberState, in_words, judge
 from etcdtui.model.cluster.quorum import CheckResult, may_remove, quorum_of, without
+from etcdtui.model.cluster.surplus_member import surplus
 from etcdtui.model.cluster.view import ClusterView, Transport
 from etcdtui.model.members import Member
 from etcdtui.model.write_keys import WriteKey

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from etcdtui.model.cluster.health import MemberHealth, MemberState, in_words, judge
+from etcdtui.model.cluster.member_state import LAGGING
 from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.cluster.quorum import CheckResult, Quorum, quorum_of
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.text import counted, listed
 
-LAGGING = 1000  # raft entries behind the leader above which a member has not caught up
 AWAY = frozenset({MemberState.DOWN, MemberState.SILENT})
 LATE = 10.0  # seconds without an answer after which a member counts as down: a single one may be late
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from etcdtui.model.advice.member_return import LAGGING
 from etcdtui.model.cluster.health import MemberHealth, MemberState, judge
+from etcdtui.model.cluster.member_state import LAGGING
 from etcdtui.model.cluster.view import ClusterView
 
 

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from etcdtui.refusals import Refusal
+from etcdtui.way_on import WayOn
 
 
 class Weight(StrEnum):
@@ -21,6 +22,7 @@ class Reason:
     weight: Weight
     sentence: str
     code: Refusal = Refusal.UNSPECIFIED  # of a NO
+    way: WayOn | None = None
 
 
 def ok(sentence: str) -> Reason:

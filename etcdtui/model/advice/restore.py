@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final
 
 from etcdtui.model.advice.defragmentation import NOSPACE, is_only_full
-from etcdtui.model.advice.surplus_member import surplus
+from etcdtui.model.advice.next_step import advise_member
+from etcdtui.model.advice.quorum_return import Prospect, QuorumReturn, assess_return, is_startable, name_some
 from etcdtui.model.advice.surviving_data import Gap, Survivor, best, gap, rank
 from etcdtui.model.advice.surviving_data import in_words as data_of
 from etcdtui.model.backups.locations import Backup
@@ -16,10 +17,13 @@ from etcdtui.model.cluster.backup_inventory import foreign_to, looked_in
 from etcdtui.model.cluster.health import ClusterHealth, Level, MemberHealth, in_words, judge
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.reach import Reach
+from etcdtui.model.cluster.surplus_member import surplus
 from etcdtui.model.cluster.topology import keeper
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
+from etcdtui.model.diagnosis.report import get_diagnosis
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.text import listed
+from etcdtui.way_on import WayKind
 
 ANSWERING: Final = (Level.HEALTHY, Level.DEGRADED)
 
@@ -36,7 +40,7 @@ class AlternativeKind(StrEnum):
     """Alternatives to restoring a backup."""
 
     REPLACE = "replace"  # replace one member
-    START = "start"  # start etcd on a host that still has its data
+    START = "start"  # open the diagnosis of a member that still has its data
     QUORUM = "quorum restore"
 
 
@@ -129,10 +133,10 @@ def _answer(
         hosts = "Check the hosts and the network"
         return Need.UNKNOWN, "Quorum cannot be checked.", (Alternative(hosts, health.sentence),)
     if health.level is Level.NO_QUORUM:
-        return _without_quorum(health, ranked)
+        return _without_quorum(view, assess_return(view, health, ranked))
     state = "etcd is healthy" if health.level is Level.HEALTHY else "etcd has quorum"
     unwell = [row for row in health.members if not row.well and not row.member.learner]
-    ways = [_replace(view, row) for row in unwell if not is_only_full(row)]
+    ways = [_advise_repair(view, health, row) for row in unwell if not is_only_full(row)]
     if full := [row for row in unwell if is_only_full(row)]:
         how = WriteKey.REPAIR.to(f"end the alarm {NOSPACE}", view.read_only, on=full[0].member.label)
         ways.append(Alternative("Free space in the database", how))
@@ -150,106 +154,60 @@ def _would_lose(view: ClusterView, gaps: Sequence[Gap]) -> str:
     return f"A restore would lose {least.loss}."
 
 
-def _replace(view: ClusterView, row: MemberHealth) -> Alternative:
-    verb = "Remove" if surplus(view, row.member) else "Repair or replace"
-    state = f"It {in_words(row.state)}."
-    return Alternative(f"{verb} {row.member.label}", state, AlternativeKind.REPLACE, row.member.id)
+def _advise_repair(view: ClusterView, health: ClusterHealth, row: MemberHealth) -> Alternative:
+    name, seen = row.member.label, get_diagnosis(view, row.member.id)
+    kind = advise_member(view, health, row).kind
+    why = f"{seen.trouble}." if seen else f"It {in_words(row.state)}."
+    if seen is None or kind is WayKind.REPLACE:
+        verb = "Remove" if surplus(view, row.member) else "Replace" if seen else "Repair or replace"
+        return Alternative(f"{verb} {name}", why, AlternativeKind.REPLACE, row.member.id)
+    return Alternative(f"{'Wait for' if kind is WayKind.WAIT else 'Repair'} {name}", why, *_open([row]))
 
 
 # -- without a quorum
 
 
-@dataclass(frozen=True, slots=True)
-class _Voters:
-    """Voting members by how their votes can return.
-
-    ``waiting``: running without a response, because etcd waits for its peers. ``stopped``: stopped with their
-    data intact, newest first. ``away``: on unreachable hosts that may still have their data. ``unread``: on
-    hosts whose data could not be read, and may be intact.
-    """
-
-    lacking: int  # votes missing besides the answering and waiting members
-    answering: list[MemberHealth] = field(default_factory=list)
-    waiting: list[MemberHealth] = field(default_factory=list)
-    stopped: list[MemberHealth] = field(default_factory=list)
-    away: list[MemberHealth] = field(default_factory=list)
-    unread: list[MemberHealth] = field(default_factory=list)
-
-
-def _voters(health: ClusterHealth, ranked: Sequence[Survivor]) -> _Voters:
-    place = {one.name: number for number, one in enumerate(ranked) if one.usable}
-    answers = {one.name for one in ranked if one.usable and one.running}
-    unread = {one.name for one in ranked if one.unread}
-    lost = {one.name for one in ranked if one.cannot_start}
-    found = _Voters(0)
-    for row in health.members:
-        name = row.member.label
-        if row.member.learner:
-            continue
-        # Of one whose host is unknown, no data is in the survey. One that is down has just ended.
-        if row.runs or (name in answers and row.state is not MemberState.DOWN):
-            found.answering.append(row)
-        elif name in lost:
-            continue
-        elif row.state is MemberState.SILENT and (name in place or _reached(row)):
-            found.waiting.append(row)
-        elif name in place:
-            found.stopped.append(row)
-        elif not _reached(row):
-            found.away.append(row)
-        elif name in unread:
-            found.unread.append(row)
-    found.stopped.sort(key=lambda row: (row.state is not MemberState.DOWN, place[row.member.label]))
-    lacking = health.quorum.needed - len(found.answering) - len(found.waiting)
-    return replace(found, lacking=lacking)
-
-
-def _reached(row: MemberHealth) -> bool:
-    """Whether the member's host responds."""
-    return row.host is not None and row.host.link.problem is None and row.host.link.at is not None
-
-
-def _without_quorum(health: ClusterHealth, ranked: Sequence[Survivor]) -> _Answer:
-    voters = _voters(health, ranked)
+def _without_quorum(view: ClusterView, found: QuorumReturn) -> _Answer:
     returns = "Quorum can return without a restore, and no data is lost."
-    if voters.lacking <= 0:
-        return Need.NO, returns, (_find_cause(voters),)
-    if voters.lacking <= len(voters.stopped):
-        return Need.NO, returns, (_start(voters, voters.stopped[: voters.lacking]),)
-    missing = voters.lacking - len(voters.stopped)
-    starts = (_start(voters, voters.stopped),) if voters.stopped else ()
-    if missing <= len(voters.unread):
-        names = _labels(voters.unread, "or" if missing == 1 else "and")
-        reason = "Quorum may return without a restore."
-        look = Alternative(f"Check etcd on {names}", reason, *_open(voters.unread))
-        return Need.UNKNOWN, f"The data of {names} could not be read: it may be intact.", (look, *starts)
-    away = [*voters.away, *voters.unread]
-    if missing <= len(away):
-        names = _labels(away, "or" if missing == 1 else "and")
+    if found.prospect is Prospect.LOST:
+        return Need.YES, "Too few members have their data for a quorum.", ()
+    if found.prospect <= Prospect.WAITS:
+        return Need.NO, returns, (_find_cause(found),)
+    stopped = found.select(Prospect.STOPPED)[: found.count_missing(Prospect.STOPPED)]
+    starts = (_start(view, found, stopped),) if stopped else ()
+    if found.prospect is Prospect.STOPPED:
+        return Need.NO, returns, starts
+    rows = found.select(found.prospect, Prospect.DOUBTFUL)
+    names = name_some(rows, found.count_missing(Prospect.DOUBTFUL))
+    if found.prospect is Prospect.AWAY:
         back = Alternative(f"Bring back {names}, if you can", "Quorum returns, and no data is lost.")
-        unless = f"There is no quorum without {names}."
-        return Need.YES, unless, (back, *starts)
-    return Need.YES, "Too few members have their data for a quorum.", ()
+        return Need.YES, f"There is no quorum without {names}.", (back, *starts)
+    look = Alternative(f"Check etcd on {names}", "Quorum may return without a restore.", *_open(rows))
+    seen = get_diagnosis(view, rows[0].member.id)
+    if seen is not None and not seen.repairable:
+        return Need.UNKNOWN, f"{seen.trouble}. Its data may be intact.", (look, *starts)
+    return Need.UNKNOWN, f"The data of {names} could not be read: it may be intact.", (look, *starts)
 
 
-def _find_cause(voters: _Voters) -> Alternative:
+def _find_cause(found: QuorumReturn) -> Alternative:
     """Advice for members that run, enough for a quorum, but have none."""
-    rows = voters.waiting or voters.answering
+    waiting = found.select(Prospect.WAITS)
+    rows = waiting or found.select(Prospect.ANSWERS)
     one = len(rows) == 1
-    if voters.waiting:
+    if waiting:
         why = f"{'It runs and does' if one else 'They run and do'} not respond."
     else:
         why = f"{'It runs' if one else 'They run'} without a leader: check the network between the members."
     return Alternative(f"Find the cause on {_labels(rows)}", why, *_open(rows))
 
 
-def _start(voters: _Voters, rows: Sequence[MemberHealth]) -> Alternative:
+def _start(view: ClusterView, found: QuorumReturn, rows: Sequence[MemberHealth]) -> Alternative:
     """Advice to start members, no more than the quorum needs."""
-    start = all(row.state is MemberState.DOWN for row in rows)
-    others = [*voters.answering, *voters.waiting]
-    whole = len(rows) >= voters.lacking
+    start = all(row.state is MemberState.DOWN and is_startable(view, row) for row in rows)
+    others = found.select(Prospect.ANSWERS, Prospect.WAITS)
     waits = f"{_labels(others)} {'waits' if len(others) == 1 else 'wait'}"
     them = "it" if len(rows) == 1 else "them"
+    whole = found.prospect is Prospect.STOPPED
     with_them = f" {waits} for {them}: then quorum returns." if others and whole else ""
     title = f"{'Start' if start else 'Repair'} etcd on {_labels(rows)}"
     return Alternative(title, f"The data is intact.{with_them}", *_open(rows))
@@ -259,8 +217,8 @@ def _open(rows: Sequence[MemberHealth]) -> tuple[AlternativeKind, int]:
     return AlternativeKind.START, rows[0].member.id
 
 
-def _labels(rows: Sequence[MemberHealth], word: str = "and") -> str:
-    return listed([row.member.label for row in rows]).replace(" and ", f" {word} ")
+def _labels(rows: Sequence[MemberHealth]) -> str:
+    return listed([row.member.label for row in rows])
 
 
 def _quorum_restore(newest: Survivor, hosts: frozenset[str] | None) -> Alternative:

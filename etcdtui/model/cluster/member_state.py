@@ -13,6 +13,7 @@ from etcdtui.model.problems import Fault, Problem
 from etcdtui.text import age
 
 SLOW_READ = 0.1  # seconds; etcd logs "apply request took too long" from 100 ms
+LAGGING = 1000  # raft entries behind the leader above which a member has not caught up
 RECENT = 5  # samples
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import lru_cache
@@ -15,6 +15,7 @@ from etcdtui.model.backups.time_taken import HostClock
 from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.platform import ApiFacts, HostFacts
+from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.model.members import DiskMetrics, EndpointStatus, Member, MemberList
@@ -99,6 +100,7 @@ class ClusterView:
     places: tuple[LocationView, ...] = ()  # this machine and stores; of hosts only backups with a manifest
     max_backup_age: float = BACKUP_AGE
     stored_openshift: ClusterVersion = field(default_factory=ClusterVersion)
+    probes: Mapping[int, Probe] = field(default_factory=dict, hash=False)  # of unhealthy members, by ID
 
     @property
     def openshift(self) -> ClusterVersion:

@@ -7,17 +7,17 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from etcdtui.model.advice.certificate_expiry import advise_rotation
-from etcdtui.model.advice.member_return import LAGGING
-from etcdtui.model.advice.surplus_member import surplus
+from etcdtui.model.cluster.certificate_expiry import advise_rotation
 from etcdtui.model.cluster.health import Level, MemberState, in_words
 from etcdtui.model.cluster.latency import COMMIT_ALERT, FSYNC_ALERT
+from etcdtui.model.cluster.member_state import LAGGING
 from etcdtui.model.cluster.platform import CLOCK_LIMIT
+from etcdtui.model.cluster.probe import Port, Try
+from etcdtui.model.cluster.surplus_member import surplus
 from etcdtui.model.diagnosis import early_rules as early
 from etcdtui.model.diagnosis import unreachable_rules as silence
 from etcdtui.model.diagnosis.causes import START_WITHOUT_API, Advice, Cause, Diagnosis, Sure
 from etcdtui.model.diagnosis.evidence import NO_WAY, Evidence, hosts_of
-from etcdtui.model.diagnosis.probe import Port, Try
 from etcdtui.model.diagnosis.unreachable_rules import seen_by
 from etcdtui.model.diagnosis.unread_host_rules import diagnose_unread_host
 from etcdtui.model.problems import Fault

@@ -165,7 +165,7 @@ TREATMENTS: dict[Cause, Treatment] = {
     Cause.FROZEN: Treatment(
         Advice.RESTART, "Stop its container, the kubelet restarts it", "sudo crictl stop {container}"
     ),
-    Cause.DEFRAGMENTING: Treatment(Advice.WAIT, "Do not restart it: it answers again when it has finished"),
+    Cause.DEFRAGMENTING: Treatment(Advice.WAIT, "Wait until it has finished. Do not restart it"),
     Cause.HUNG: Treatment(
         Advice.RESTART, "Stop its container, the kubelet restarts it", "sudo crictl stop {container}"
     ),
@@ -249,6 +249,9 @@ REPAIRED_HERE = frozenset(
     }
 )
 """Causes that etcdtui can plan a repair for."""
+
+DIES_OF_DATA = frozenset({Cause.DAMAGED, Cause.WIPED, Cause.DIVERGED})
+"""A member that has ended for one of these ends at every start, however readable its database is."""
 
 NEED_SSH = frozenset(
     {

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from etcdtui.model.advice.certificate_expiry import expiring
-from etcdtui.model.advice.disk_room import room_of
+from etcdtui.model.cluster.certificate_expiry import expiring
+from etcdtui.model.cluster.disk_room import room_of
 from etcdtui.model.diagnosis.causes import Cause, Diagnosis, Sure
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.text import age, size

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState
 from etcdtui.model.cluster.platform import NodeFacts, TimeSource
+from etcdtui.model.cluster.probe import ContainerSeen, Port, Probe, Signature, Try
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
-from etcdtui.model.diagnosis.probe import ContainerSeen, Port, Probe, Signature, Try
 from etcdtui.model.diagnosis.replaced_machine import stranger
 from etcdtui.model.members import host_of_url
 from etcdtui.model.problems import Fault

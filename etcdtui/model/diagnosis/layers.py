@@ -6,12 +6,12 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
-from etcdtui.model.advice.member_return import LAGGING
 from etcdtui.model.cluster.health import MemberState
 from etcdtui.model.cluster.latency import COMMIT_ADVICE, COMMIT_ALERT, FSYNC_ADVICE, FSYNC_ALERT
+from etcdtui.model.cluster.member_state import LAGGING
 from etcdtui.model.cluster.platform import CLOCK_LIMIT
+from etcdtui.model.cluster.probe import Try
 from etcdtui.model.diagnosis.evidence import Evidence, hosts_of
-from etcdtui.model.diagnosis.probe import Try
 from etcdtui.model.problems import Fault
 from etcdtui.text import age, counted, grouped, listed, milliseconds, size
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 import shlex
 from dataclasses import dataclass, replace
 
-from etcdtui.model.advice.certificate_expiry import expiring
+from etcdtui.model.cluster.certificate_expiry import expiring
 from etcdtui.model.cluster.health import Level, judge
+from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.cause_rules import clock, diagnose
 from etcdtui.model.diagnosis.causes import (
@@ -22,7 +23,6 @@ from etcdtui.model.diagnosis.causes import (
 from etcdtui.model.diagnosis.early_rules import drifting_clock
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.layers import Layer, Outcome, layers_of
-from etcdtui.model.diagnosis.probe import Probe
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.text import clean, listed
 
@@ -36,6 +36,7 @@ __all__ = [
     "Sure",
     "clock_trouble",
     "examine",
+    "get_diagnosis",
     "settled",
 ]
 
@@ -104,6 +105,13 @@ def examine(view: ClusterView, member_id: int, probe: Probe) -> Examination:
     return _examination(evidence, found)
 
 
+def get_diagnosis(view: ClusterView, member_id: int) -> Examination | None:
+    """The diagnosis by the probe in the view; None if the member was not probed, or is healthy by now."""
+    probe = view.probes.get(member_id)
+    seen = examine(view, member_id, probe) if probe is not None and probe.complete else None
+    return seen if seen is not None and seen.ails else None
+
+
 def clock_trouble(view: ClusterView, member_id: int, probe: Probe) -> str:
     """What is wrong with the clock of a member's host, whatever else is; empty if nothing is."""
     health = judge(view)
@@ -139,6 +147,8 @@ def _examination(e: Evidence, found: Diagnosis) -> Examination:
     if advice is Advice.REPLACE and e.health.level is Level.NO_QUORUM:
         restore = WriteKey.RESTORE.shown(e.view.read_only)
         step = f"Without a quorum it cannot be replaced. Start another member, or restore: {restore}"
+        if found.cause is Cause.CRASH_LOOP:
+            step = f"Read its log (l in its diagnosis). If that shows no repair, restore: {restore}"
     return Examination(
         e.name,
         layers_of(e),

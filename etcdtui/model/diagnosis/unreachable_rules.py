@@ -7,9 +7,9 @@ crashing or frozen process, and a broken network path.
 from __future__ import annotations
 
 from etcdtui.model.cluster.health import Level, in_words
+from etcdtui.model.cluster.probe import ContainerSeen, MachineSeen, Startup, Try
 from etcdtui.model.diagnosis.causes import START_KUBELET, Advice, Cause, Diagnosis, Sure
 from etcdtui.model.diagnosis.evidence import NO_WAY, Evidence, hosts_of
-from etcdtui.model.diagnosis.probe import ContainerSeen, MachineSeen, Startup, Try
 from etcdtui.model.problems import Fault
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.text import age, counted, listed, size
@@ -239,7 +239,8 @@ def diagnose_defragmentation(e: Evidence) -> Diagnosis | None:
     quiet = max(0.0, e.probe.began + (e.clock_offset or 0.0) - data.rewritten)
     if quiet > _REWRITES:
         return None
-    lasted = e.row.lasted(e.view.now)
+    since, now = data.rewritten_since, e.view.now + (e.clock_offset or 0.0)
+    lasted = age(max(0.0, now - since)) if since else e.row.lasted(e.view.now)
     what = f"etcd on {e.name} is being defragmented{f', for {lasted}' if lasted else ''}"
     because = (f"it wrote to member/snap/db.tmp {age(quiet)} ago",)
     return Diagnosis(Cause.DEFRAGMENTING, what, because, Sure.CERTAIN)

@@ -5,12 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from enum import StrEnum
+from typing import TYPE_CHECKING
 
 from etcdtui.model.cluster.health import ClusterHealth, Level, MemberHealth, MemberState
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.members import Member
+from etcdtui.way_on import WayOn
+
+if TYPE_CHECKING:
+    from etcdtui.model.diagnosis.causes import Cause
 
 NO_HOST, NO_NETWORK = "no-host", "no-network"  # keys: no host lets us in; none can be reached at all
 
@@ -45,6 +49,7 @@ class Finding:
     member_id: int | None = None
     effect_of: tuple[str, ...] = ()
     cause: Cause | None = None
+    way: WayOn | None = None  # what ``next_step`` says, where it is about a member
 
 
 Rule = Callable[[ClusterView, ClusterHealth], Iterator[Finding]]

@@ -6,15 +6,15 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 
 from etcdtui import text
-from etcdtui.model.advice.certificate_expiry import (
+from etcdtui.model.cluster.certificate_expiry import (
     SIGNER_CRITICAL,
     advise_rotation,
     find_overdue,
     is_due,
     secret_of,
 )
-from etcdtui.model.advice.disk_room import DiskRoom, room_of
-from etcdtui.model.advice.growth_rate import GrowthRate
+from etcdtui.model.cluster.disk_room import DiskRoom, room_of
+from etcdtui.model.cluster.growth_rate import GrowthRate
 from etcdtui.model.cluster.health import ClusterHealth, not_in_cluster
 from etcdtui.model.cluster.platform import CLOCK_LIMIT, Certificate, HostFacts
 from etcdtui.model.cluster.reach import Reach

@@ -5,14 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
+from etcdtui.model.advice.next_step import advise_member
 from etcdtui.model.cluster.etcd_versions import landmines
 from etcdtui.model.cluster.health import ClusterHealth, Level, MemberHealth, MemberState
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.report import Cause, get_diagnosis
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Rule, Severity, member_key, only_leaderless
 from etcdtui.model.problems import Fault
 from etcdtui.model.write_keys import WriteKey
+from etcdtui.way_on import WayKind, WayOn
 
 HOST_DOWN = frozenset({Fault.SILENT, Fault.UNREACHABLE, Fault.REFUSED, Fault.KUBELET, Fault.NO_POD})
 
@@ -24,42 +27,39 @@ def failed(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             continue
         if row.state is MemberState.UNKNOWN and (not row.problem or row.problem.fault is Fault.NOT_ASKED):
             continue  # findings about hosts explain it
-        lasted = row.lasted(view.now)
-        reason = row.problem.message if row.problem else ""
+        seen, way = get_diagnosis(view, row.member.id), advise_member(view, health, row)
+        sentence, lasted = f"{row.member.label}: {_describe_symptom(row)}", row.lasted(view.now)
+        evidence = [row.problem.message if row.problem else "", f"For {lasted}." if lasted else ""]
+        if seen is not None and row.member.started:  # else the symptom says it all
+            sentence = f"{seen.trouble}."
+            evidence += [f"Seen: {why.rstrip('.')}." for why in seen.because[:1]]
+        mild = row.state is MemberState.UNSTARTED or (seen is not None and seen.cause is Cause.DEFRAGMENTING)
         yield Finding(
             Code.MEMBER_FAILED,
             member_key(row.member),
-            Severity.CRITICAL if row.state is not MemberState.UNSTARTED else Severity.WARNING,
-            _duplicate(view, health, row) or f"{row.member.label}: {_trouble(row, view.now)}",
-            f"{reason}{f' For {lasted}.' if lasted else ''}".strip(),
-            _next_step(health, row),
+            Severity.WARNING if mild else Severity.CRITICAL,
+            sentence,
+            " ".join(filter(None, evidence)),
+            _word_step(health, row, way),
             row.member.label,
             member_id=row.member.id,
             effect_of=("quorum",) if only_leaderless(health, row) else (),
+            cause=seen.cause if seen else None,
+            way=way,
         )
 
 
-def _next_step(health: ClusterHealth, row: MemberHealth) -> str:
-    diagnose = f"enter: diagnose {row.member.label}."
-    if row.member.learner and not row.member.started:
+def _word_step(health: ClusterHealth, row: MemberHealth, way: WayOn) -> str:
+    if way.kind is WayKind.DIAGNOSE and row.member.learner and not row.member.started:
         return "Start it, or remove it if no node is joining. enter: diagnose it."
-    if health.level is Level.DEGRADED and not health.quorum.tolerance and health.quorum.voters > 1:
-        return f"{diagnose} Until then reboot no other node."
-    return diagnose
+    at_limit = health.level is Level.DEGRADED and not health.quorum.tolerance and health.quorum.voters > 1
+    if at_limit and way.kind is WayKind.DIAGNOSE:
+        return f"{way.sentence} Until then reboot no other node."
+    return f"Reboot no other node. {way.sentence}" if at_limit else way.sentence
 
 
-def _duplicate(view: ClusterView, health: ClusterHealth, row: MemberHealth) -> str:
-    """Sentence about a member whose host was rebuilt with a new, responding
-    member of the same name; else empty."""
-    holder = view.holder_of_name(row.member)
-    heir = health.member(holder.id) if holder is not None and holder.id != row.member.id else None
-    if heir is None or not heir.current or row.current:
-        return ""
-    return f"Two members are called {row.member.name}; the one at {row.member.apart} is down."
-
-
-def _trouble(row: MemberHealth, now: float) -> str:
-    """The problem in one line."""
+def _describe_symptom(row: MemberHealth) -> str:
+    """What is seen of it until its cause is known."""
     link = row.host.link.problem if row.host else None
     # Through the API, any other fault may be the API server's own.
     host_down = link and link.fault in (
@@ -79,7 +79,7 @@ def _trouble(row: MemberHealth, now: float) -> str:
         case MemberState.SILENT:
             return "etcd is not responding"
         case MemberState.TLS:
-            return f"TLS handshake fails{_expired(row, now)}"
+            return "TLS handshake fails"
         case MemberState.NO_LEADER:
             return "running, but without a leader"
         case MemberState.ISOLATED:
@@ -93,17 +93,13 @@ def _trouble(row: MemberHealth, now: float) -> str:
     return "state unknown"
 
 
-def _expired(row: MemberHealth, now: float) -> str:
-    """Time since a certificate on its host expired, as a phrase; empty if none has."""
-    facts = row.host.facts.value if row.host is not None else None
-    ended = [c.not_after for c in facts.certificates if c.not_after < now] if facts is not None else []
-    return f", a certificate expired {text.age(now - max(ended))} ago" if ended else ""
-
-
 def alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Active etcd alarms, and other errors reported by members."""
     kinds = {kind for row in health.members if row.current and row.status for kind in row.status.alarms}
     if "NOSPACE" in kinds:
+        full = next(row for row in health.members if row.current and row.status and row.status.alarms)
+        goal = "free space (compact, defragment, disarm the alarm)"
+        way = WayOn(WayKind.REPAIR, WriteKey.REPAIR.to(goal, view.read_only, on="a member"), full.member.id)
         yield Finding(
             Code.ALARM_NOSPACE,
             "alarm-nospace",
@@ -111,9 +107,9 @@ def alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             "Alarm NOSPACE: the database is full, etcd accepts no writes.",
             "One member's alarm stops the whole cluster. Check the sizes between the steps, and write a test "
             "key at the end.",
-            WriteKey.REPAIR.to(
-                "free space (compact, defragment, disarm the alarm)", view.read_only, on="a member"
-            ),
+            way.sentence,
+            cause=Cause.QUOTA,
+            way=way,
         )
     if "CORRUPT" in kinds:
         corrupt = {one for row in health.members if row.status for one in row.status.corrupt_members}
@@ -126,6 +122,7 @@ def alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             f"{f'It names {text.listed(named)}. ' if named else ''}Take a snapshot of every member before a "
             "repair.",
             "Change nothing. :hashes shows which member differs.",
+            cause=Cause.DIVERGED,
         )
     for row in health.members:
         errors = row.status.errors if row.current and row.status else ()

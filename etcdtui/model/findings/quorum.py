@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
-from etcdtui.model.cluster.health import ClusterHealth, Level, MemberHealth, MemberState, advise_access
+from etcdtui.model.advice.quorum_return import advise_recovery
+from etcdtui.model.cluster.health import ClusterHealth, Level, MemberState, advise_access
 from etcdtui.model.cluster.topology import keeper
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import Code
@@ -25,15 +26,16 @@ def quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """State of the whole cluster unless it is healthy."""
     other = keeper(view)
     if health.level is Level.NO_QUORUM:
-        first = startable(health)
+        way = advise_recovery(view, health)
         yield Finding(
             Code.QUORUM_LOST,
             "quorum",
             Severity.CRITICAL,
             "Quorum lost: etcd accepts no writes, the Kubernetes API fails.",
             health.sentence + (f" Seen from {view.speaking}." if view.speaking else ""),
-            recovery(view, health),
-            member_id=first[0].member.id if len(first) == 1 else None,
+            way.sentence,
+            member_id=way.member_id,
+            way=way,
         )
     elif health.level is Level.UNKNOWN and other is not None and other.hosted:
         yield Finding(
@@ -69,60 +71,6 @@ def quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         )
 
 
-def missing_for_quorum(health: ClusterHealth) -> int:
-    """Number of stopped members that must start until the running ones have a quorum."""
-    running = sum(1 for row in health.members if (row.runs or _waits(row)) and not row.member.learner)
-    return max(0, health.quorum.needed - running)
-
-
-def startable(health: ClusterHealth) -> tuple[MemberHealth, ...]:
-    """Stopped members whose start restores the quorum: those on reachable hosts if they suffice."""
-    failed = [row for row in failed_members(health) if not row.current and row.member.started]
-    stopped = [row for row in failed if not _waits(row)]
-    up = [row for row in stopped if _host_answers(row)]
-    return tuple(up if len(up) >= missing_for_quorum(health) > 0 else stopped)
-
-
-def _waits(row: MemberHealth) -> bool:
-    """Whether it waits for its peers: started without a quorum, etcd
-    accepts connections but does not respond."""
-    return row.state is MemberState.SILENT and _host_answers(row)
-
-
-def _host_answers(row: MemberHealth) -> bool:
-    """A host that was not heard yet may be off."""
-    host = row.host
-    heard = host is not None and (host.link.at is not None or row.state is MemberState.DOWN)
-    return host is not None and host.link.problem is None and heard
-
-
-def recovery(view: ClusterView, health: ClusterHealth) -> str:
-    """How to get the quorum back."""
-    other = keeper(view)
-    if other is not None and other.recovery:
-        return other.recovery
-    return _start(startable(health), missing_for_quorum(health), view.read_only)
-
-
-def _start(first: tuple[MemberHealth, ...], missing: int, read_only: bool) -> str:
-    # A restore loses everything written since the backup.
-    last_resort = f"Else restore: {WriteKey.RESTORE.shown(read_only)}"
-    names = [row.member.label for row in first]
-    if not names or not missing:
-        return f"enter on each member: diagnose it. {last_resort}"
-    if len(names) <= missing:
-        either = text.listed(names)
-    elif missing == 1:
-        either = f"{', '.join(names[:-1])} or {names[-1]}"
-    else:
-        either = f"{missing} of {text.listed(names)}"
-    if all(_host_answers(row) for row in first):
-        row = "its row" if missing == 1 else "each row"
-        key = WriteKey.REPAIR.shown(read_only)
-        return f"Start etcd on {either}: {key} on {row} (no data loss). {last_resort}"
-    return f"Bring back {either} (no data loss). {last_resort}"
-
-
 def _fewer_members_than_nodes(view: ClusterView, health: ClusterHealth) -> Finding:
     tolerates = health.quorum.tolerance
     limit = f"{_failures(tolerates)} tolerated" if tolerates else "one failure loses quorum"
@@ -141,6 +89,8 @@ def _fewer_members_than_nodes(view: ClusterView, health: ClusterHealth) -> Findi
 def _next_member(view: ClusterView, health: ClusterHealth) -> tuple[str, tuple[str, ...]]:
     """The step that adds the missing members, and further advice."""
     learners = [row.member.label for row in health.members if row.member.learner]
+    if any(row.member.learner and not row.member.started for row in health.members):
+        return "Start the learner, or remove it if no node is joining. Reboot no node.", ()
     if learners:
         return f"Wait: {text.listed(learners)} catches up, then votes. Reboot no node.", ()
     if (other := keeper(view)) and other.recovery:

@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from etcdtui.model.diagnosis.probe import Startup
+from etcdtui.model.cluster.probe import Startup
 
 # this line has no end while it waits, and may follow another one without a line break
 _PORTS = "Waiting for ports"

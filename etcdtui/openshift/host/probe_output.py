@@ -12,7 +12,7 @@ from etcdtui.errors import UnexpectedOutput
 from etcdtui.etcd.log_signatures import SERVES, WINDOW, recognise, spoken
 from etcdtui.etcd.stderr_causes import explain
 from etcdtui.model.cluster.platform import DiskSpace
-from etcdtui.model.diagnosis.probe import (
+from etcdtui.model.cluster.probe import (
     ContainerSeen,
     DataSeen,
     HostSeen,
@@ -314,7 +314,8 @@ def _moment(told: str) -> float | None:
 
 def _data(found: Mapping[str, Sequence[str]], layout: Layout) -> DataSeen:
     database, wal = _whole(_one(found, "database")), _whole(_one(found, "wal"))
-    return DataSeen(layout.at(layout.data), "data" in found, database, wal, _number(_one(found, "rewritten")))
+    rewritten, born = _number(_one(found, "rewritten")), _number(_one(found, "born"))
+    return DataSeen(layout.at(layout.data), "data" in found, database, wal, rewritten, born or None)
 
 
 def _load(lines: Sequence[str]) -> float | None:

@@ -6,8 +6,9 @@ from dataclasses import dataclass
 from enum import IntEnum, auto
 
 from etcdtui.model.advice.departures import leaving
-from etcdtui.model.advice.member_return import LAGGING, pod_ready
+from etcdtui.model.advice.member_return import pod_ready
 from etcdtui.model.cluster.health import Level, MemberHealth, MemberState, advise_access, judge
+from etcdtui.model.cluster.member_state import LAGGING
 from etcdtui.model.cluster.platform import OPERATORS, ApiFacts, DiskSpace, HostFacts
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.topology import keeper

@@ -23,7 +23,7 @@ from etcdtui.remote.runner import Runner
 from etcdtui.stores.backup_locations import BackupLocations
 
 if TYPE_CHECKING:
-    from etcdtui.model.diagnosis.probe import Probe
+    from etcdtui.model.cluster.probe import Probe
 
 
 class KubernetesApi(Protocol):

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from etcdtui.errors import NotAllowed, NothingToDo
 from etcdtui.model.advice.member_return import AWAY
+from etcdtui.model.advice.next_step import advise_member
+from etcdtui.model.advice.quorum_return import advise_recovery
 from etcdtui.model.cluster.health import Level, judge
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.quorum import recovery
+from etcdtui.refusals import Refusal
 
 
 def known_refusal(view: ClusterView, member_id: int) -> NotAllowed | None:
@@ -18,9 +20,13 @@ def known_refusal(view: ClusterView, member_id: int) -> NotAllowed | None:
         return None
     name = row.member.label
     if row.state not in AWAY:
-        return NotAllowed(f"Do not take {name} down: quorum is lost.", recovery(view, health))
+        return NotAllowed(
+            f"Do not take {name} down: quorum is lost.",
+            code=Refusal.NO_QUORUM,
+            way=advise_recovery(view, health),
+        )
     if lost:
         sentence = f"{name} is already down. Take no other node down: quorum is lost."
-        return NothingToDo(sentence, recovery(view, health))
+        return NothingToDo(sentence, advise_recovery(view, health).sentence)
     sentence = f"{name} is already down. Take no other node down until it is healthy."
-    return NothingToDo(sentence, f"enter: diagnose {name}.")
+    return NothingToDo(sentence, advise_member(view, health, row).sentence)

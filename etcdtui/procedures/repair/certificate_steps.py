@@ -7,11 +7,11 @@ from dataclasses import replace
 from typing import Any
 
 from etcdtui.errors import ConfigError, NotAllowed, NotFound
-from etcdtui.model.advice.certificate_expiry import expiring
+from etcdtui.model.cluster.certificate_expiry import expiring
 from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.probe import Port, Probe
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.diagnosis.probe import Port, Probe
 from etcdtui.openshift import operators, quorum_guard
 from etcdtui.openshift.api_objects import ETCD, NAMESPACE, VERSION, parse_version
 from etcdtui.openshift.releases import recognise

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.stderr_causes import last_words
+from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.diagnosis.probe import Probe
 from etcdtui.model.diagnosis.report import clock_trouble
 from etcdtui.openshift.host import chrony
 from etcdtui.procedures.engine.changes import Change

@@ -10,8 +10,8 @@ from typing import Any
 from etcdtui.etcd import stderr_causes as causes
 from etcdtui.etcd.commands import defragment
 from etcdtui.model.advice.defragmentation import DatabaseSize, database_of, in_turn, may_defragment
-from etcdtui.model.advice.member_return import LAGGING
 from etcdtui.model.cluster.health import MemberHealth, in_words, judge
+from etcdtui.model.cluster.member_state import LAGGING
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.etcd_pod import is_exec

@@ -6,12 +6,12 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import replace
 
-from etcdtui.model.advice.disk_room import room_of
+from etcdtui.model.cluster.disk_room import room_of
 from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.diagnosis.probe import Probe
 from etcdtui.model.diagnosis.report import examine
 from etcdtui.openshift.host.disk_usage import DiskUsage, Usage, parse_usage, remove, usage_script
 from etcdtui.procedures.engine.changes import Change

@@ -6,11 +6,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, NothingToDo
+from etcdtui.model.advice.next_step import advise_member
 from etcdtui.model.cluster.health import Level, judge
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import FRESH_API
 from etcdtui.model.diagnosis.causes import Advice, Cause
 from etcdtui.model.diagnosis.report import Examination, examine
+from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.engine.debug_pods import opening
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.node_csrs.plan import CsrRequest
@@ -21,6 +23,8 @@ from etcdtui.procedures.repair.member_steps import REPAIRS, repair_steps
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from etcdtui.procedures.repair.refusals import refuse_everywhere
 from etcdtui.procedures.replace.operator_steps import GUARD_OFF
+from etcdtui.refusals import Refusal
+from etcdtui.way_on import WayKind, WayOn
 
 KIND = "repair"
 
@@ -43,6 +47,7 @@ class RepairRequest:
             )
         probe = world.examine(member_id, lambda seen: None)
         view = world.view()
+        view = replace(view, probes={**view.probes, member_id: probe})
         # The member may have been a guess from a host's files, until members answered.
         row = judge(view).member(member_id)
         if row is None:
@@ -59,7 +64,9 @@ class RepairRequest:
             return made
         repair = REPAIRS.get(found.cause)
         if repair is None or row.host is None or found.needs_ssh:
-            raise _no_repair(found, quorum=judge(view).level is not Level.NO_QUORUM)
+            if judge(view).level is Level.NO_QUORUM:  # what is left to do depends on the others
+                view = replace(view, probes={**diagnose_members(world).probes, member_id: probe})
+            raise _refuse(found, advise_member(view, judge(view), row))
         host = row.host.name
         decided = RepairDecision(
             member_id, row.member.name, host, found.cause, found.trouble, world.layout_of(host)
@@ -121,20 +128,21 @@ def _requests(context: PlanContext, node: str) -> Procedure | None:
         return None
 
 
-def _no_repair(found: Examination, *, quorum: bool) -> NotAllowed:
-    """The reason why there is no repair, with the alternative."""
-    what = found.trouble
-    if found.cause is Cause.NOTHING:
-        return NothingToDo(f"{what}: no repair is needed.")
-    step = f"{found.step}: {found.command}" if found.command else f"{found.step}."
+def _refuse(found: Examination, way: WayOn) -> NotAllowed:
+    """Why there is no repair, with the alternative."""
+    if not found.ails:
+        return NothingToDo(f"{found.trouble}: no repair is needed.")
     evidence = f" Seen: {found.because[0].rstrip('.')}." if found.because else ""
     if found.needs_ssh:
-        return NotAllowed(f"{what}. Its repair needs SSH.{evidence}", step)
+        return NotAllowed(
+            f"{found.trouble}. Its repair needs SSH.{evidence}", code=Refusal.NEEDS_SSH, way=way
+        )
     if found.cause in (Cause.UNKNOWN, Cause.UNASKED) and evidence:
-        return NotAllowed(f"{what}.{evidence}", step)
-    if found.advice is Advice.REPLACE:
-        how = " Mark it with x, then :replace." if quorum else ""
-        return NotAllowed(f"{what}. It cannot be repaired in place.", f"{step}{how}")
-    if found.advice is Advice.WAIT and found.cause is not Cause.NODE_DOWN:
-        return NotAllowed(f"{what}. Wait: a repair would disturb it.", step)
-    return NotAllowed(f"{what}. etcdtui has no repair for that.", step)
+        why = evidence
+    elif found.advice is Advice.REPLACE:
+        why = " It cannot be repaired in place."
+    else:
+        why = (
+            " A repair would disturb it." if way.kind is WayKind.WAIT else " etcdtui has no repair for that."
+        )
+    return NotAllowed(f"{found.trouble}.{why}", code=Refusal.NO_REPAIR, way=way)

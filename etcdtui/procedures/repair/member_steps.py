@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.diagnosis.probe import Probe
 from etcdtui.procedures.engine.procedure import ClusterAccess, Goal, Step
 from etcdtui.procedures.repair import certificate_steps as certificates
 from etcdtui.procedures.repair import clock_steps as clock

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
+from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.diagnosis.probe import Probe
 from etcdtui.openshift.api_objects import ETCD
 from etcdtui.openshift.host import repair_scripts as scripts
 from etcdtui.openshift.operators import parse_rollout

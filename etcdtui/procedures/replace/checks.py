@@ -10,10 +10,10 @@ from etcdtui.etcd import etcdctl_output as answers
 from etcdtui.etcd import stderr_causes as causes
 from etcdtui.etcd.commands import member_list_json
 from etcdtui.model.advice.member_removal import STALE, mark_verdict
-from etcdtui.model.advice.surplus_member import surplus
 from etcdtui.model.cluster.backup_inventory import last_proven
 from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.quorum import CheckResult, quorum_of
+from etcdtui.model.cluster.surplus_member import surplus
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.members import Member
 from etcdtui.procedures.engine.deferred import deferred

@@ -11,10 +11,10 @@ from dataclasses import dataclass
 
 from etcdtui.model.cluster.health import MemberHealth, MemberState, in_words, judge
 from etcdtui.model.cluster.platform import ApiFacts
+from etcdtui.model.cluster.probe import Port, Probe, Try
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import FRESH, FRESH_API, ClusterView
-from etcdtui.model.diagnosis.probe import Port, Probe, Try
 from etcdtui.model.members import Member
 from etcdtui.model.problems import Fault
 from etcdtui.text import listed

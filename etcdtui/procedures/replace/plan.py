@@ -13,9 +13,9 @@ from dataclasses import dataclass, replace
 from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
 from etcdtui.etcd.commands import ClientAccess, member_add, member_remove
 from etcdtui.model.advice.member_removal import refuses_additions
-from etcdtui.model.advice.surplus_member import surplus
 from etcdtui.model.cluster.etcd_versions import parse
 from etcdtui.model.cluster.health import MemberHealth, judge
+from etcdtui.model.cluster.surplus_member import surplus
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.members import Member
 from etcdtui.procedures.backup import plan as backup

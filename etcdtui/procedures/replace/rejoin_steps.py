@@ -8,9 +8,10 @@ from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.etcd import stderr_causes as causes
 from etcdtui.etcd.commands import member_promote
 from etcdtui.model.advice.member_removal import may_add
-from etcdtui.model.advice.member_return import LAGGING, pod_ready
+from etcdtui.model.advice.member_return import pod_ready
 from etcdtui.model.cluster.health import MemberHealth, MemberState, in_words, judge
 from etcdtui.model.cluster.key_hashes import Sameness
+from etcdtui.model.cluster.member_state import LAGGING
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.procedures.engine.changes import Change

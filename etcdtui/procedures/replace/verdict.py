@@ -6,12 +6,12 @@ from collections.abc import Collection, Sequence
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.member_removal import mark_verdict
-from etcdtui.model.advice.surplus_member import surplus
 from etcdtui.model.cluster.health import MemberHealth, MemberState, judge
+from etcdtui.model.cluster.probe import MachineSeen, Probe
+from etcdtui.model.cluster.surplus_member import surplus
 from etcdtui.model.cluster.topology import keeper
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Advice
-from etcdtui.model.diagnosis.probe import MachineSeen, Probe
 from etcdtui.model.diagnosis.report import Examination, examine
 from etcdtui.model.members import Member
 from etcdtui.procedures.engine.procedure import ManualCommand

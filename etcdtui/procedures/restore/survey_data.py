@@ -8,16 +8,17 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from urllib.parse import urlsplit
 
 from etcdtui.errors import EtcdTuiError, NotFound
 from etcdtui.etcd.snapshot.bbolt import Damaged
 from etcdtui.model.advice.surviving_data import Position, Survivor
-from etcdtui.model.cluster.health import MemberState, judge
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.diagnosis.report import Cause, examine
+from etcdtui.model.diagnosis.causes import DIES_OF_DATA
+from etcdtui.model.diagnosis.report import get_diagnosis
 from etcdtui.model.members import EndpointStatus, Member, MemberList
+from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.remote.etcd_data import OnDisk, read_position
 from etcdtui.text import grouped
@@ -51,7 +52,6 @@ class _Asked:
     trouble: str = "It did not answer in time."
     absent: bool = False
     unread: bool = True  # it may have intact data
-    cannot_start: bool = False
 
 
 def gather(
@@ -66,9 +66,10 @@ def gather(
     for thread in threads:
         thread.start()
     end = time.monotonic() + patience
+    probes = diagnose_members(world, patience).probes  # a readable database is not enough to start
     for thread in threads:
         thread.join(max(0.0, end - time.monotonic()))
-    view = world.view()
+    view = replace(world.view(), probes=probes)
     now = {host.name: host for host in view.hosts}
     for one in asked:
         one.host = now.get(one.host.name, one.host)
@@ -87,21 +88,9 @@ def _ask(world: ClusterAccess, one: _Asked, hear: Hear) -> None:
         one.trouble, one.unread = exc.message, False
     except EtcdTuiError as exc:
         one.trouble = why_unread(one.host, exc)
-    one.cannot_start = _diagnose_lost_data(world, one.host)
     found = one.found
     said = f"Its data is at revision {grouped(found.position.revision)}." if found else one.trouble
     hear(SurveyProgress(name, said, trouble=found is None and not one.absent))
-
-
-def _diagnose_lost_data(world: ClusterAccess, host: HostView) -> bool:
-    """A readable database is not enough to start: its log may be damaged."""
-    view = world.view()
-    member = member_of(view, host)
-    row = judge(view).member(member.id) if member else None
-    if row is None or row.state is not MemberState.DOWN or host.link.problem is not None:
-        return False
-    probe = world.examine(row.member.id, lambda seen: None)
-    return examine(world.view(), row.member.id, probe).cause in (Cause.DAMAGED, Cause.WIPED)
 
 
 def why_unread(host: HostView, error: EtcdTuiError) -> str:
@@ -122,6 +111,7 @@ def _survivor(view: ClusterView, listing: MemberList | None, asked: _Asked) -> S
     foreign = bool(known and told and not known & told)
     if status is not None and listing is not None and listing.cluster_id and status.cluster_id:
         foreign = foreign or status.cluster_id != listing.cluster_id
+    seen = get_diagnosis(view, member.id) if member and status is None else None
     return Survivor(
         name=member.label if member else host.node or host.name,
         host=host.name,
@@ -138,7 +128,7 @@ def _survivor(view: ClusterView, listing: MemberList | None, asked: _Asked) -> S
         trouble="" if position else asked.trouble,
         absent=position is None and asked.absent,
         unread=position is None and asked.unread,
-        cannot_start=status is None and asked.cannot_start,
+        cannot_start=seen is not None and seen.cause in DIES_OF_DATA,
     )
 
 

@@ -20,6 +20,7 @@ if [ -d "$data/member" ]; then
   printf 'data\n'
   stat -c %s "$data/member/snap/db" 2>/dev/null | told database
   stat -c %Y "$data"/member/snap/db.tmp* 2>/dev/null | sort -n | tail -n 1 | told rewritten
+  stat -c %W "$data"/member/snap/db.tmp* 2>/dev/null | sort -n | tail -n 1 | told born
   set -- "$data"/member/wal/*.wal
   if [ -e "$1" ]; then printf 'wal %s\n' $#; else printf 'wal 0\n'; fi
 fi

@@ -8,8 +8,8 @@ from functools import partial
 from typing import Any
 
 from etcdtui import text
-from etcdtui.model.advice.certificate_expiry import is_due
 from etcdtui.model.advice.database_growth import growth
+from etcdtui.model.cluster.certificate_expiry import is_due
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.platform import Certificate, DiskSpace
 from etcdtui.model.cluster.view import FRESH_API, FRESH_HOST, ClusterView, EndpointView, Transport

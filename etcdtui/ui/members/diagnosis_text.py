@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdtui.model.diagnosis.probe import Probe
+from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.diagnosis.report import Advice, Case, Cause, Examination, Layer, Outcome, Sure
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.text import clean

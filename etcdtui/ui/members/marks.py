@@ -14,7 +14,7 @@ from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, wrap
 from etcdtui.ui.screen_state import Mark, ScreenState
 
 if TYPE_CHECKING:
-    from etcdtui.model.diagnosis.probe import Probe
+    from etcdtui.model.cluster.probe import Probe
 
 SIGN = "x"  # before a marked member's name
 NAME = 60  # longest name, in characters

@@ -23,7 +23,7 @@ from etcdtui.ui.procedure import requests
 from etcdtui.ui.procedure.controller import Control
 
 if TYPE_CHECKING:
-    from etcdtui.model.diagnosis.probe import Probe
+    from etcdtui.model.cluster.probe import Probe
 
 
 class MemberActions(BaseApp):
@@ -110,7 +110,7 @@ class MemberActions(BaseApp):
         """Examine newly marked members: a failed one may only need a restart, which its mark then says."""
         if self.state is None:
             return
-        from etcdtui.model.diagnosis.probe import Probe
+        from etcdtui.model.cluster.probe import Probe
 
         for member_id in self.marks.to_examine(self.state.marks, self.clock()):
             in_background(

@@ -11,7 +11,7 @@ from textual.screen import ModalScreen
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.health import Level
-from etcdtui.model.diagnosis.probe import Probe
+from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.diagnosis.report import Examination, examine
 from etcdtui.text import age
 from etcdtui.ui import bindings as keys

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.model.cluster.platform import DiskSpace, NodeFacts, NodeUpdate
-from etcdtui.model.diagnosis.probe import ContainerSeen, HostSeen, Port, Probe, Shown, Try
+from etcdtui.model.cluster.probe import ContainerSeen, HostSeen, Port, Probe, Shown, Try
 from etcdtui.model.problems import Fault
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from tests.procedures import FakeRunner, FakeWorld, plan_of

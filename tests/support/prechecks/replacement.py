@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdtui.model.cluster.probe import Page, Probe
 from etcdtui.model.cluster.view import EndpointView
-from etcdtui.model.diagnosis.probe import Page, Probe
 from etcdtui.model.readings import Reading
 from etcdtui.openshift.machines import MACHINES
 from etcdtui.procedures.engine.procedure import HostCommand, Step

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.etcd.log_signatures import recognise, spoken
-from etcdtui.model.diagnosis.probe import ContainerSeen, Port, Startup
+from etcdtui.model.cluster.probe import ContainerSeen, Port, Startup
 from etcdtui.model.problems import Fault
 from etcdtui.openshift.host.etcd_startup import startup
 from etcdtui.openshift.host.host_clock import Asked

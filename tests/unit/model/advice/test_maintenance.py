@@ -42,6 +42,8 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.member import maintenance
 from etcdtui.procedures.registry import resume
 from etcdtui.procedures.states import Choice, Ending, StepState
+from etcdtui.refusals import Refusal
+from etcdtui.way_on import WayKind
 from tests.procedures import FakeRunner, FakeWorld, Human, run
 from tests.views import NOW, api, endpoint, gone, healthy, host, leaderless, member, status
 
@@ -163,7 +165,8 @@ class TestMayTakeDown:
         assert not answer.allowed and "Take no other node down until it is healthy" in answer.sentence
         other = may_take_down(view, THREE)
         assert other.sentence.startswith("Do not take masternode3 down: quorum would be lost")
-        assert "masternode2" in nos(other) and "repair it first" in nos(other)
+        (way,) = (reason.way for reason in other.reasons if reason.code is Refusal.MEMBER_UNHEALTHY)
+        assert way is not None and (way.kind, way.member_id) == (WayKind.DIAGNOSE, 0xA2)
 
     def test_a_single_member(self) -> None:
         view = good(members=Reading(MemberList(0xC1, (member(1),), ONE), NOW - 1), endpoints=(endpoint(1),))

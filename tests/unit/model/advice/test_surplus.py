@@ -8,11 +8,14 @@ import pytest
 
 from etcdtui.model.advice.maintenance import may_take_down
 from etcdtui.model.advice.restore import advise
-from etcdtui.model.advice.surplus_member import surplus
 from etcdtui.model.cluster.platform import NodeFacts
+from etcdtui.model.cluster.probe import Port, Probe, Try
+from etcdtui.model.cluster.surplus_member import surplus
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.members import Member, MemberList
+from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
+from etcdtui.way_on import WayKind
 from tests.views import NAMES, NOW, api, endpoint, gone, healthy, host, member
 
 BOOTSTRAP = member(9, name="etcd-bootstrap")
@@ -45,8 +48,10 @@ def test_who_is_left_over(extra: Member, replicas: int) -> None:
 
 
 def test_what_no_node_needs_is_removed_and_not_repaired_or_replaced() -> None:
-    view = with_one_more(BOOTSTRAP)
-    assert "etcd-bootstrap is down: remove it first." in str(may_take_down(view, 0xA2).reasons)
+    refused = Try("masternode1", Port.CLIENT, "192.168.50.18:2379", problem=Problem(Fault.REFUSED, "refused"))
+    view = with_one_more(BOOTSTRAP, probes={BOOTSTRAP.id: Probe(NOW, (refused,), took=1.0)})
+    (way,) = (reason.way for reason in may_take_down(view, 0xA2).reasons if reason.way)
+    assert (way.kind, way.member_id) == (WayKind.REPLACE, BOOTSTRAP.id) and way.sentence.startswith("Remove")
     assert "Remove etcd-bootstrap" in [way.title for way in advise(view, [], []).ways]
 
 

@@ -13,10 +13,7 @@ from hypothesis import strategies as st
 from etcdtui.etcd.log_signatures import recognise
 from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.platform import Certificate, DiskSpace, NodeFacts, TimeSource
-from etcdtui.model.cluster.reach import Reach
-from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import REPAIRED_HERE, TREATMENTS
-from etcdtui.model.diagnosis.probe import (
+from etcdtui.model.cluster.probe import (
     ContainerSeen,
     DataSeen,
     HostSeen,
@@ -28,6 +25,9 @@ from etcdtui.model.diagnosis.probe import (
     Startup,
     Try,
 )
+from etcdtui.model.cluster.reach import Reach
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import REPAIRED_HERE, TREATMENTS
 from etcdtui.model.diagnosis.report import (
     Advice,
     Case,
@@ -46,6 +46,7 @@ from etcdtui.model.readings import Reading
 from etcdtui.procedures.backup.choose_host import member_on
 from etcdtui.procedures.restore.survey_data import member_of
 from etcdtui.ui.members.diagnosis_text import verdict
+from etcdtui.way_on import WayKind
 from tests.views import NAMES, NOW, api, endpoint, gone, healthy, host, leaderless, member, status
 
 GIB = 1024**3
@@ -755,10 +756,10 @@ def test_a_member_that_is_listed_by_its_host_name_is_itself() -> None:
 
 
 def test_a_finding_tells_them_apart() -> None:
-    found = find(ONE_DEAD, judge(ONE_DEAD))
+    found = find(replace(ONE_DEAD, probes={FORMER.id: probe(tries(REFUSED))}), judge(ONE_DEAD))
     dead = next(f for f in found if f.key == "member-a9")
-    assert "Two members are called masternode3; the one at 192.168.50.18 is down" in dead.sentence
-    assert dead.member_id == 0xA9 and "enter: diagnose" in dead.next_step
+    assert dead.cause is Cause.FORMER and "masternode3 (192.168.50.18)" in dead.sentence
+    assert dead.way is not None and (dead.way.kind, dead.way.member_id) == (WayKind.REPLACE, 0xA9)
 
 
 def test_http_that_has_a_port_of_its_own_is_no_fault() -> None:

@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from etcdtui.errors import EtcdTuiError, NotFound, TimedOut
+from etcdtui.model.cluster.probe import Port, Probe
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.probe import Port, Probe
 from etcdtui.model.diagnosis.report import Advice, Cause, examine
 from etcdtui.model.members import MemberList
 from etcdtui.model.problems import Fault, Problem

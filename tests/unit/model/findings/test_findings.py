@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from etcdtui.model.advice.certificate_expiry import expiring
 from etcdtui.model.backups.host_files import FoundFile
+from etcdtui.model.cluster.certificate_expiry import expiring
 from etcdtui.model.cluster.health import Level, judge
 from etcdtui.model.cluster.latency import LatencySeries
 from etcdtui.model.cluster.platform import (
@@ -655,7 +655,7 @@ def test_an_expired_certificate_and_the_handshake_that_fails_are_one_finding() -
     view = with_endpoints(endpoint(1), endpoint(2), gone(3, Fault.TLS))
     view = replace(view, hosts=(host(1), host(2), host(3, facts=Reading(expired, NOW))))
     first, *others = found(view)
-    assert first.sentence == "masternode3: TLS handshake fails, a certificate expired 1 h ago"
+    assert first.sentence == "masternode3: TLS handshake fails"
     assert "etcd-serving-masternode3.crt expired 1 h ago." in first.evidence
     assert not [f for f in others if "certificate" in f.key]
 

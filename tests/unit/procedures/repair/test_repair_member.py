@@ -11,9 +11,9 @@ import pytest
 from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.platform import NodeFacts, NodeUpdate
+from etcdtui.model.cluster.probe import ContainerSeen, HostSeen, Port, Probe, Try
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.diagnosis.probe import ContainerSeen, HostSeen, Port, Probe, Try
 from etcdtui.model.members import MemberList
 from etcdtui.model.readings import Reading
 from etcdtui.openshift.host.chrony import in_words, parse_tracking

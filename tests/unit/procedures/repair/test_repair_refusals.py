@@ -10,10 +10,10 @@ import pytest
 
 from etcdtui.errors import NotAllowed, Unreachable
 from etcdtui.model.cluster.platform import Certificate, DiskSpace, TimeSource
+from etcdtui.model.cluster.probe import ContainerSeen, HostSeen, Port, Probe, Shown, Try
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView, EndpointView
 from etcdtui.model.diagnosis.causes import NEED_SSH, REPAIRED_HERE, Cause
-from etcdtui.model.diagnosis.probe import ContainerSeen, HostSeen, Port, Probe, Shown, Try
 from etcdtui.model.problems import Fault
 from etcdtui.model.readings import Reading
 from etcdtui.procedures.engine.procedure import Procedure, StepChanged, UserAnswer

@@ -12,8 +12,8 @@ import pytest
 
 from etcdtui.errors import NotAllowed, Unreachable
 from etcdtui.model.cluster.platform import NodeFacts, OperatorWord, PodFacts
+from etcdtui.model.cluster.probe import ContainerSeen, Page, Port, Probe, Try
 from etcdtui.model.cluster.view import ClusterView, EndpointView
-from etcdtui.model.diagnosis.probe import ContainerSeen, Page, Port, Probe, Try
 from etcdtui.model.members import MemberList
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading

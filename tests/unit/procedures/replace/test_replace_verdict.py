@@ -11,8 +11,8 @@ import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.platform import NodeFacts, OperatorWord, PodFacts
+from etcdtui.model.cluster.probe import MachineSeen, Probe
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.probe import MachineSeen, Probe
 from etcdtui.model.members import Member, MemberList
 from etcdtui.model.readings import Reading
 from etcdtui.openshift.machines import MACHINES

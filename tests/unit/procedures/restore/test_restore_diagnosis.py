@@ -7,7 +7,7 @@ import pytest
 from etcdtui.etcd.log_signatures import recognise
 from etcdtui.model.advice.restore import AlternativeKind, Need, advise
 from etcdtui.model.advice.surviving_data import Position
-from etcdtui.model.diagnosis.probe import ContainerSeen, HostSeen, Probe
+from etcdtui.model.cluster.probe import ContainerSeen, HostSeen, Probe
 from etcdtui.procedures.restore import survey_data
 from tests.procedures import FakeWorld
 from tests.views import NOW, gone, leaderless, with_endpoints

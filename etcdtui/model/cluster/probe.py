@@ -124,6 +124,7 @@ class DataSeen:
     database: int | None = None
     wal_files: int | None = None
     rewritten: float | None = None  # last write to the new file of a defragmentation, epoch seconds
+    rewritten_since: float | None = None  # creation of that file, if the file system tells
 
 
 @dataclass(frozen=True, slots=True)
