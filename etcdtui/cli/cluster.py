@@ -12,6 +12,7 @@ from etcdtui.text import clean
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig, Config
+    from etcdtui.model.cluster.lock import Lock
     from etcdtui.monitoring import Cluster
 
 
@@ -86,10 +87,10 @@ def cluster_of(config: ClusterConfig) -> Cluster:
 
     state = state_directory()
 
-    def over(run: str) -> str:
+    def explain_lock(lock: Lock) -> Lock:
         from etcdtui.procedures.engine import leftover_locks as left
         from etcdtui.procedures.journal.writer import Journal
 
-        return left.over(Journal(state / "journal"), run)
+        return left.explain_lock(Journal(state / "journal"), lock)
 
-    return Cluster(config, state, over=over)
+    return Cluster(config, state, explain_lock=explain_lock)

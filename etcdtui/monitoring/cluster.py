@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import ConfigError, HostKeyUnknown
 from etcdtui.etcd.commands import ClientAccess
+from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
@@ -36,8 +37,8 @@ if TYPE_CHECKING:
 
 
 class Cluster:
-    """Watches in threads from ``start`` to ``close``; every other call is safe from any thread. ``over``
-    gives the reason why no run holds a host's lock any more, or an empty string; it may read files."""
+    """Watches in threads from ``start`` to ``close``; every other call is safe from any thread.
+    ``explain_lock`` adds what is known of the run behind a host's lock; it may read files."""
 
     def __init__(
         self,
@@ -46,7 +47,7 @@ class Cluster:
         *,
         locations: BackupLocations | None = None,
         connect: Connect = connect,
-        over: Callable[[str], str] = lambda run: "",
+        explain_lock: Callable[[Lock], Lock] = lambda lock: lock,
         clock: Callable[[], float] = time.time,
     ) -> None:
         self.config = config
@@ -60,7 +61,7 @@ class Cluster:
         self._objects = ApiWay(config, self._log)
         self._ways = HostWays(config, connect, self._log, self._objects, self._state.view)
         memory = Memory(path_of(state, config.name))
-        self._watched = WatchList(config, self._state, memory, self._ways, self._places, over)
+        self._watched = WatchList(config, self._state, memory, self._ways, self._places, explain_lock)
         self._selector = self._watched.selector
 
     @property

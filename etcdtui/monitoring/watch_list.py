@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from etcdtui.config.clusters import ClusterConfig, Host
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.health import judge, not_in_cluster
+from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.model.members import MemberList
@@ -46,10 +47,10 @@ class WatchList:
         memory: Memory,
         ways: HostWays,
         places: Places,
-        over: Callable[[str], str],
+        explain_lock: Callable[[Lock], Lock],
     ) -> None:
         self._config, self._state, self._memory, self._ways = config, state, memory, ways
-        self._places, self._over = places, over
+        self._places, self._explain_lock = places, explain_lock
         self.selector = QueryHostSelector(state, self._query_host_changed)
         self.roster = HostRegistry(config)
         self.keys = HostKeys()
@@ -128,7 +129,9 @@ class WatchList:
             self._state.host_silent(host.name, problem_of(error))
             return
         disks = self._memory.disks
-        watcher = HostWatcher(host, way, self._state, self.selector, self._host_told, self._over, disks)
+        watcher = HostWatcher(
+            host, way, self._state, self.selector, self._host_told, self._explain_lock, disks
+        )
         link = LinkWatcher(host, way, self._state, self.selector, watcher.poke, self.keys.heard)
         with self._lock:
             self._links[host.name] = link

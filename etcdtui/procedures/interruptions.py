@@ -124,8 +124,9 @@ class Interruptions:
         if not look:
             return Interruption(run.id, sentence, "")
         # Every start of the screen looks for interrupted runs, and few find one.
+        from etcdtui.procedures.kinds import RESTORES
         from etcdtui.procedures.reports.run_text import in_full
-        from etcdtui.procedures.restore.change_report import RESTORES, to_put_back
+        from etcdtui.procedures.restore.change_report import to_put_back
 
         back = run.kind in RESTORES and to_put_back(run)
         details = in_full(run, read_only=self._cluster.read_only)

@@ -45,3 +45,5 @@ KINDS: Mapping[str, Kind] = {
     "upload": Kind("backup.upload_plan:UploadRequest"),
 }
 """Backups, restores and others have commands of their own, in ``cli/``: they take more options."""
+
+RESTORES = ("restore", "quorum-restore")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.text import age, clean
 
 REFRESH = 30.0  # seconds between two refreshes by the lock's owner
@@ -25,6 +26,7 @@ class Lock:
     silent: float
     broke: str = ""  # why its owner broke the previous lock
     over: str = ""  # why its owner is known to have ended, if it is
+    way_on: WriteKey | None = None  # what continues or undoes its ended run, if anything does
 
     @property
     def stale(self) -> bool:

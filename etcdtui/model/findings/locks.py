@@ -60,9 +60,12 @@ def _headline(lock: Lock) -> str:
 
 
 def _next_step(lock: Lock, read_only: bool) -> str:
+    if lock.way_on is WriteKey.UNDO_RESTORE:
+        return f"Undo it ({lock.way_on.shown(read_only)}), or restore again: the lock passes on."
+    if lock.way_on is not None:
+        return f"Continue or abandon it ({lock.way_on.shown(read_only)})."
     if lock.over:
-        resume = WriteKey.RESUME.shown(read_only)
-        return f"Continue or abandon it ({resume}). The lock of an ended run passes to your next procedure."
+        return "Nothing to do: the lock passes to your next procedure."
     if lock.stale:
         return "Ask them. Your next procedure offers to break the lock."
     if lock.silent > QUIET:

@@ -9,6 +9,7 @@ from dataclasses import replace
 
 from etcdtui.config.clusters import Host
 from etcdtui.errors import EtcdTuiError, HostKeyUnknown, Unanswered
+from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import HostView
@@ -105,7 +106,7 @@ class HostWatcher(Watcher):
         state: ClusterState,
         selector: QueryHostSelector,
         on_access: Callable[[Host, HostAccess], None],
-        over: Callable[[str], str],
+        explain_lock: Callable[[Lock], Lock],
         disks: DiskHistory | None = None,
     ) -> None:
         super().__init__(f"host {host.name}", state)
@@ -113,7 +114,7 @@ class HostWatcher(Watcher):
         self._way = way
         self._selector = selector
         self._on_access = on_access
-        self._over = over
+        self._explain_lock = explain_lock
         self._disks = disks
         self._access: HostAccess | None = None
         self._read = 0.0
@@ -132,7 +133,7 @@ class HostWatcher(Watcher):
                 raise
             facts = self._facts()  # a debug pod was made or removed meanwhile, which ended the command
         if facts.lock is not None and facts.lock.run:
-            facts = replace(facts, lock=replace(facts.lock, over=self._over(facts.lock.run)))
+            facts = replace(facts, lock=self._explain_lock(facts.lock))
         disk, history = facts.data_disk, Points()
         if disk is not None and self._disks is not None:
             history = self._disks.note(self._host.name, self.state.clock(), disk.total - disk.free)

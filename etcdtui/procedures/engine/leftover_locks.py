@@ -4,10 +4,14 @@ from __future__ import annotations
 
 import socket
 from contextlib import suppress
+from dataclasses import replace
 
+from etcdtui.model.cluster.lock import Lock
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.engine.unfinished_jobs import unended
 from etcdtui.procedures.journal.reader import JournalError, RunRecord
 from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.kinds import RESTORES
 from etcdtui.procedures.states import Ending
 from etcdtui.text import clean
 
@@ -18,6 +22,17 @@ def over(journal: Journal, run: str) -> str:
     with suppress(JournalError):
         return _over(journal.read(run))
     return ""
+
+
+def explain_lock(journal: Journal, lock: Lock) -> Lock:
+    """``lock`` with what this machine's journal knows of its run."""
+    with suppress(JournalError):
+        run = journal.read(lock.run)
+        undo = WriteKey.UNDO_RESTORE if run.kind in RESTORES and run.abandoned else None
+        return replace(
+            lock, over=_over(run), way_on=WriteKey.RESUME if run.resumable or run.retriable else undo
+        )
+    return lock
 
 
 def _over(run: RunRecord) -> str:

@@ -13,12 +13,12 @@ from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.history import RunHistory, history_of
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.reader import RunRecord
+from etcdtui.procedures.kinds import RESTORES
 from etcdtui.procedures.registry import DAMAGED, rebuild_of
-from etcdtui.procedures.restore.decision import QUORUM, UNDOING
+from etcdtui.procedures.restore.decision import UNDOING
 from etcdtui.procedures.states import Ending
 from etcdtui.text import listed
 
-RESTORES = ("restore", QUORUM)
 KINDS = (*RESTORES, UNDOING)
 
 NOTHING = "It has changed nothing on any host."

@@ -6,7 +6,8 @@ from collections.abc import Iterable
 
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.journal.reader import RunRecord
-from etcdtui.procedures.restore.change_report import KINDS, RESTORES, to_put_back
+from etcdtui.procedures.kinds import RESTORES
+from etcdtui.procedures.restore.change_report import KINDS, to_put_back
 from etcdtui.procedures.restore.decision import UNDOING, same_restore
 from etcdtui.procedures.states import Ending
 from etcdtui.text import age, clean

@@ -16,9 +16,10 @@ from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.engine.run_ids import dated
 from etcdtui.procedures.engine.unfinished_jobs import RunnerOf, known_living, unended
 from etcdtui.procedures.journal.reader import Entry, RunRecord
+from etcdtui.procedures.kinds import RESTORES
 from etcdtui.procedures.move_aside import data_leaves
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.restore.change_report import RESTORES, reporting
+from etcdtui.procedures.restore.change_report import reporting
 from etcdtui.procedures.restore.decision import UNDOING, RestoreTargets, decided_by
 from etcdtui.procedures.restore.earlier_runs import refuse_undone
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP

@@ -22,6 +22,7 @@ from etcdtui.model.findings.all_rules import find
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.openshift.host.host_clock import Asked
 from etcdtui.openshift.host.host_output import parse_look
 from etcdtui.openshift.host.host_scripts import look_script
@@ -340,7 +341,10 @@ class TestSeen:
         assert finding.severity is Severity.WARNING
         assert finding.sentence == "Interrupted: “Replace m3” of jane@laptop, 15 s ago."
         assert "it was abandoned" in finding.evidence
-        assert ":resume" in finding.next_step
+        assert ":resume" not in finding.next_step
+        for key in (WriteKey.RESUME, WriteKey.UNDO_RESTORE):
+            (finding,) = self.findings(replace(held, way_on=key))
+            assert key.key in finding.next_step
 
     def test_one_host_that_still_hears_of_it_is_enough(self) -> None:
         held = Lock("r-1", "jane@laptop", "Replace m3", "prod", 4000.0, 3700.0)

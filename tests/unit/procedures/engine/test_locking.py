@@ -21,6 +21,7 @@ from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.host_way import HostWay
 from etcdtui.monitoring.query_host import QueryHostSelector
@@ -29,7 +30,7 @@ from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.answers import Mailbox
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.history import history_of
-from etcdtui.procedures.engine.leftover_locks import over
+from etcdtui.procedures.engine.leftover_locks import explain_lock, over
 from etcdtui.procedures.engine.locks import Locks, lift_left
 from etcdtui.procedures.engine.procedure import (
     Finished,
@@ -435,12 +436,23 @@ class TestInterrupted:
         journal.abandon("replace-of-jane", "Done by hand.", NOW)
         lift_left(journal.read("replace-of-jane"), world)
         world.hosts["masternode1"].down = False
-        seen = watched(world, "masternode1", lambda run: over(journal, run))
+        seen = watched(world, "masternode1", lambda held: explain_lock(journal, held))
         assert seen is not None and seen.over == "it was abandoned"
         assert "is running" not in seen.sentence and "It is not running any more" in seen.sentence
         world.claim("masternode2")
-        other = watched(world, "masternode2", lambda run: over(journal, run))
+        other = watched(world, "masternode2", lambda held: explain_lock(journal, held))
         assert other is not None and (other.run, other.over) == (OTHER.run, "")
+
+    @pytest.mark.parametrize(("kind", "way_on"), [("restore", WriteKey.UNDO_RESTORE), ("replace", None)])
+    def test_lock_of_an_abandoned_run_names_the_undo_or_nothing(
+        self, world: Hosts, journal: Journal, kind: str, way_on: WriteKey | None
+    ) -> None:
+        record, _ = journal.begin(replace(locking(change(world)), kind=kind), NOW)
+        record.close()
+        held = Lock("replace-of-jane", "jane", "", "prod", 9.0, 9.0)
+        assert explain_lock(journal, held).way_on is WriteKey.RESUME
+        journal.abandon(held.run, "To undo it.", NOW)
+        assert explain_lock(journal, held).way_on is way_on
 
     def test_one_that_runs_is_not_said_to_be_over(self, world: Hosts, journal: Journal) -> None:
         told: list[str] = []
@@ -476,14 +488,14 @@ class TestInterrupted:
         assert (finished.ending, world.locked) == (Ending.CANCELLED, [])
 
 
-def watched(world: Hosts, name: str, over: Callable[[str], str]) -> Lock | None:
+def watched(world: Hosts, name: str, explain: Callable[[Lock], Lock]) -> Lock | None:
     """The lock on a host as whoever watches the cluster sees it."""
     board = ClusterState(ClusterSettings("prod", False, False))
     board.add_host(name, name)
     place = config.Host(name, name, layout=world.layout_of(name))
     selector = QueryHostSelector(board, lambda: None)
     way = HostWay(place.layout, lambda: name, world.runner(name), None)
-    HostWatcher(place, way, board, selector, lambda host, access: None, over).round()
+    HostWatcher(place, way, board, selector, lambda host, access: None, explain).round()
     facts = board.view().hosts[0].facts.value
     return facts.lock if facts else None
 
