@@ -64,10 +64,17 @@ _DEFECTS = (
         "#14211",
     ),
     _Defect(
-        _minors("3.4.22", "3.5.6"),
+        _minors("3.5.6"),
         "a crash during a defragmentation can corrupt it",
-        "Upgrade before defragmenting.",
-        "#14648, #14733",
+        "Take a backup before defragmenting.",
+        "#14733",
+        defragmenting=True,
+    ),
+    _Defect(
+        _minors("3.4.4"),
+        "a defragmentation after an interrupted one can corrupt it",
+        "Take a backup before defragmenting.",
+        "#11613",
         defragmenting=True,
     ),
     _Defect(
@@ -148,8 +155,20 @@ _DEFECTS = (
     ),
     _Defect(
         _minors("3.5.32", "3.6.13"),
-        "revoked certificates are accepted on the HTTP port",
+        "gRPC accepts revoked certificates if HTTP has its own port",
         "Upgrade if you use revocation lists.",
+    ),
+    _Defect(
+        _minors("3.5.22", "3.6.1"),
+        "--force-new-cluster can leave other members in the list",
+        "Check the member list after a quorum restore.",
+        "#20009",
+    ),
+    _Defect(
+        _minors("3.5.25", "3.6.6"),
+        "--force-new-cluster can leave learners in the list",
+        "Check the member list after a quorum restore.",
+        "#20893",
     ),
     _Defect(
         _minors("3.5.33", "3.6.14"),
@@ -222,3 +241,8 @@ def wrong_status_quota(version: str) -> bool:
     """Whether this version reports a wrong quota in the endpoint status."""
     number = parse(version)
     return number is not None and (3, 6, 0) <= number < (3, 6, 6)
+
+
+def deletes_over_quota(version: str) -> bool:
+    """Whether a deleting transaction, as Kubernetes sends it, passes while the file is over the quota."""
+    return (parse(version) or (0, 0, 0)) >= (3, 5, 7)

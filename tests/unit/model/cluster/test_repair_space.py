@@ -119,8 +119,8 @@ def test_the_leader_is_not_defragmented_while_it_leads() -> None:
 
 
 def test_versions_that_lose_data_by_it_are_known() -> None:
-    assert defragmentation_defect("3.5.5") and defragmentation_defect("3.4.21")
-    assert not defragmentation_defect("3.5.6") and not defragmentation_defect("odd")
+    assert all(map(defragmentation_defect, ("3.4.3", "3.5.0", "3.5.5")))
+    assert not any(map(defragmentation_defect, ("3.4.4", "3.4.9", "3.4.21", "3.5.6", "odd")))
 
 
 def test_the_alarm_is_disarmed_after_every_member_and_before_a_write() -> None:

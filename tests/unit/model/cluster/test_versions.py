@@ -9,10 +9,14 @@ from hypothesis import strategies as st
 from etcdtui.model.cluster import etcd_versions as versions
 
 LAST_BAD = [
+    ("after an interrupted one", "3.4.3", "3.4.4"),
+    ("leave other members", "3.5.21", "3.5.22"),
+    ("leave other members", "3.6.0", "3.6.1"),
+    ("leave learners", "3.5.24", "3.5.25"),
+    ("leave learners", "3.6.5", "3.6.6"),
     ("killed under load", "3.5.2", "3.5.3"),
     ("members can diverge", "3.5.5", "3.5.6"),
     ("reports of members", "3.4.18", "3.4.19"),
-    ("crash during a defragmentation", "3.4.21", "3.4.22"),
     ("crash during a defragmentation", "3.5.5", "3.5.6"),
     ("defragmenting a lagging member", "3.4.37", "3.4.38"),
     ("defragmenting a lagging member", "3.5.22", "3.5.23"),
