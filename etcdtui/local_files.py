@@ -339,17 +339,14 @@ def taken(path: Path) -> NotAllowed:
     )
 
 
-def room_for(folder: Path, count: int) -> None:
+def room_for(folder: Path, count: int, hint: str = "Make room there, or name another folder.") -> None:
     """Raises LocalFault if the disk of ``folder`` has less than ``count`` bytes free."""
     with faults(f"{folder} cannot be looked at"):
         room = os.statvfs(folder)
     free = room.f_bavail * room.f_frsize
     if free < count:
-        raise LocalFault(
-            f"{folder} has {bytes_text(free)} free, and {bytes_text(count)} are needed.",
-            "Make room there, or name another folder.",
-            full=True,
-        )
+        text = f"{folder} has {bytes_text(free)} free, and {bytes_text(count)} are needed."
+        raise LocalFault(text, hint, full=True)
 
 
 def sync_folder(folder: Path) -> None:

@@ -38,10 +38,16 @@ def with_page(snapshot: bytes, number: int, content: bytes, at: int = 0) -> byte
     return resealed(snapshot[:begin] + content + snapshot[begin + len(content) :])
 
 
-def with_meta(snapshot: bytes, **fields: int) -> bytes:
-    """Change both meta pages, with valid checksums."""
+def database(snapshot: bytes, first: int, second: int, reserved: int = 0) -> bytes:
+    """As etcd's own file: no digest, these transactions in the meta pages, and ``reserved`` empty pages."""
+    return with_meta(with_meta(snapshot, (0,), txid=first), (1,), txid=second)[:-32] + bytes(reserved * PAGE)
+
+
+def with_meta(snapshot: bytes, pages: tuple[int, ...] = (0, 1), **fields: int) -> bytes:
+    """Change meta pages, with valid checksums."""
     places = {"page_size": (8, "<I"), "root": (16, "<Q"), "freelist": (32, "<Q"), "high_water": (40, "<Q")}
-    for number in (0, 1):
+    places["txid"] = (48, "<Q")
+    for number in pages:
         begin = number * PAGE + 16
         meta = bytearray(snapshot[begin : begin + 64])
         for name, value in fields.items():

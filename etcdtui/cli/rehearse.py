@@ -5,11 +5,13 @@ from __future__ import annotations
 
 import argparse
 import json
+import os
 import signal
 import sys
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -85,11 +87,10 @@ def rehearse(
     from etcdtui.cli import prometheus
     from etcdtui.procedures.backup import rehearsal
 
-    paths = _snapshots(what, places)
     done: list[Rehearsed] = []
     stop = threading.Event()
     with _interruptible(stop):
-        for path in paths:
+        for path, shown in _snapshots(what, places):
             try:
                 result = rehearsal.rehearse(
                     path, lambda: binaries.find(etcd_dir), _tell(as_json), stop.is_set
@@ -97,9 +98,14 @@ def rehearse(
             except Cancelled as cancelled:
                 say(f"etcdtui: {clean(cancelled.message)}", sys.stderr)
                 return STOPPED
-            done.append(result)
+            # The manifest in an archive stays as it is.
+            done.append(result if shown == path else replace(result, snapshot=shown, kept=""))
             if not as_json:
-                _print(result)
+                _print(done[-1])
+    if not done:
+        raise ConfigError(
+            f"{clean(what)} holds no snapshot.", "Name a file that ends in .db, or a backup's folder."
+        )
     if as_json:
         print(json.dumps({"rehearsals": [_as_json(each) for each in done]}, indent=2))
     metrics.write(prometheus.rehearsals(done))
@@ -107,38 +113,30 @@ def rehearse(
     return NOT if NOT in codes else max(codes)
 
 
-def _snapshots(what: str, places: Callable[[], tuple[Sequence[Path], str]]) -> list[Path]:
-    from etcdtui.cli.verify import SNAPSHOT, located
+def _snapshots(what: str, places: Callable[[], tuple[Sequence[Path], str]]) -> Iterator[tuple[Path, Path]]:
+    """Each snapshot, and its path for people: one from an archive exists until the next is taken."""
+    from etcdtui.stores.search import find, open_archive
 
-    if what == LAST:
-        return [last(*places())]
-    single, backups = located(what, lambda: places()[0])
-    if single is not None:
-        snapshots = [single]
-    else:
-        snapshots = [place / backup.snapshot.name for place, backup in backups if backup and backup.snapshot]
-    if not snapshots:
-        raise ConfigError(
-            f"{clean(what)} holds no snapshot.", f"Name a file that ends in {SNAPSHOT}, or a backup's folder."
-        )
-    return snapshots
+    for named in find(str(last(*places())) if what == LAST else what, lambda: places()[0]):
+        with open_archive(named) as inside:
+            yield from ((each.snapshot, each.shown / each.snapshot.name) for each in inside if each.snapshot)
 
 
 def last(folders: Sequence[Path], cluster: str) -> Path:
     """The newest reliable backup of ``cluster``, or of any: verified, and not taken with --force."""
     from etcdtui.errors import EtcdTuiError
-    from etcdtui.local_files import faults
     from etcdtui.model.backups.host_files import DIRTY
     from etcdtui.model.backups.manifest import SUFFIX, Manifest
-    from etcdtui.procedures.backup.manifests import parsed
+    from etcdtui.procedures.backup.manifests import read
 
     proven: list[tuple[Manifest, Path]] = []
     for path in (path for folder in folders for path in folder.glob(f"*/*{SUFFIX}")):
-        with suppress(EtcdTuiError), faults(f"{path} cannot be read"):
-            manifest = parsed(path.read_bytes(), str(path))
+        with suppress(EtcdTuiError):
+            if (manifest := read(path)) is None:
+                continue
             snapshot = path.with_name(manifest.snapshot.name)
             ours = manifest.good and cluster in ("", manifest.cluster) and DIRTY not in snapshot.name
-            if ours and snapshot.is_file():
+            if ours and os.path.isfile(snapshot):
                 proven.append((manifest, snapshot))
     if not proven:
         raise ConfigError(

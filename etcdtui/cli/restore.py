@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import argparse
 import json
+import os
+import sys
 from typing import TYPE_CHECKING, Any
 
 from etcdtui.cli.cluster import cluster_config
 from etcdtui.cli.options import Commands, Shared
-from etcdtui.errors import ConfigError, NotAllowed
-from etcdtui.terminal_output import fitted
+from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
+from etcdtui.refusals import Refusal
+from etcdtui.terminal_output import fitted, say
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
@@ -30,7 +33,9 @@ def register(commands: Commands, shared: Shared) -> None:
     command.add_argument("--dry-run", action="store_true", help="show the plan; nothing runs")
     command.add_argument("--steps", action="store_true", help="show every step with its command, too")
     command.add_argument(
-        "--backup", metavar="STAMP", help="as etcdtui backups shows it; else the newest verified"
+        "--backup",
+        metavar="STAMP|PATH",
+        help="as etcdtui backups shows it, or a folder, archive or file to copy; else the newest verified",
     )
     command.add_argument("--host", metavar="NAME", help="run it there instead of on the best host")
     command.add_argument(
@@ -74,14 +79,27 @@ def dry_run(
     """Exit codes 0: the plan is ready; 1: a risk must be accepted by typing; 2: no plan, with the reason."""
     from etcdtui.cli.session import opened
     from etcdtui.model.advice.restore import advise
+    from etcdtui.procedures.backup.adopt import adopt
     from etcdtui.procedures.restore import text as restore_text
     from etcdtui.procedures.restore.plan import RestoreRequest
     from etcdtui.procedures.restore.quorum_plan import QuorumRequest
+    from etcdtui.stores.search import STAMP
 
-    with opened(config) as (_, operations):
+    with opened(config) as (cluster, operations):
+        unusable = None
+        try:
+            if backup and not STAMP.fullmatch(backup) and os.path.exists(os.path.expanduser(backup)):
+                backup, folder = adopt(backup, cluster.view(), cluster.backup_locations.folder)
+                copied = f"Copied to {folder} and verified: R on the screen offers it as {backup}."
+                say(fitted(copied, sys.stderr), sys.stderr)
+        except EtcdTuiError as error:
+            code = error.code if isinstance(error, NotAllowed) else Refusal.BAD_BACKUP
+            unusable = NotAllowed(error.message, error.hint, code=code)
         looked = operations.look_for_restore()
         advice = advise(looked.view, looked.survivors, looked.view.known_backups, looked.quorum_hosts)
         try:
+            if unusable is not None:
+                raise unusable
             if quorum:
                 made = operations.plan(QuorumRequest(looked, host))
             else:

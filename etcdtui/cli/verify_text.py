@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from etcdtui.text import clean
+from etcdtui.text import clean, counted
 
 if TYPE_CHECKING:
     from etcdtui.model.backups.contents import Summary, Tally
-    from etcdtui.model.backups.verification import Check, SnapshotFacts
+    from etcdtui.model.backups.verification import Check, FileKind, SnapshotFacts
 
 _SIGNS = {"ok": "✓", "failed": "✗"}
 
@@ -26,6 +26,7 @@ class Verified:
     sha256: str = ""
     checks: tuple[Check, ...] = ()
     facts: SnapshotFacts | None = None
+    kind: FileKind | None = None
     contents: Summary | None = None
     foreign: bool | None = None  # whether it belongs to another than the selected cluster; None if unknown
 
@@ -46,6 +47,19 @@ def lines(each: Verified) -> Iterator[str]:
     yield f"  {clean(each.verdict, 2000)}"
 
 
+def sum_up(results: Sequence[Verified]) -> str:
+    """The verdict on all files: the worst one counts."""
+    total = counted(len(results), "file")
+    for title, some in (
+        ("NOT good", [each for each in results if each.good is False]),
+        ("Not known", [each for each in results if each.good is None]),
+        ("Intact, but of ANOTHER cluster", [each for each in results if each.foreign]),
+    ):
+        if some:
+            return clean(f"{title}: {len(some)} of {total}. {some[0].path}: {some[0].verdict}", 4000)
+    return f"Good: {total}, every check passed."
+
+
 def as_json(each: Verified, *, contents: bool) -> dict[str, Any]:
     """``contents``: whether they were requested."""
     asked = {"contents": contents_json(each.contents) if each.contents else None} if contents else {}
@@ -54,6 +68,7 @@ def as_json(each: Verified, *, contents: bool) -> dict[str, Any]:
         "good": each.good,
         "sha256": each.sha256 or None,
         "verdict": each.verdict,
+        "kind": each.kind,
         "foreign": each.foreign,
         "checks": [
             {

@@ -122,13 +122,9 @@ class ScratchEtcd:
             raise UnexpectedOutput(f"{self._tool[0]} says nothing readable of {snapshot.name}.")
         return status
 
-    def restore(self, snapshot: Path) -> None:
-        """Restore the snapshot into the data folder; the file itself is only read."""
-        size = snapshot.stat().st_size
-        try:
-            room_for(self.folder, size + WAL)
-        except LocalFault as exc:
-            raise LocalFault(exc.message, _ROOM, full=True) from exc
+    def restore(self, snapshot: Path, *, sealed: bool = True) -> None:
+        """Restore the file into the data folder; it is only read. ``sealed``: it ends with its digest."""
+        room_for(self.folder, snapshot.stat().st_size + WAL, _ROOM)
         words = [
             "snapshot",
             "restore",
@@ -140,7 +136,7 @@ class ScratchEtcd:
         ]
         peer = f"unix://{PEER}"
         cluster = ["--initial-cluster", f"{NAME}={peer}", "--initial-advertise-peer-urls", peer]
-        self._run("restore", [*self._tool, *words, *cluster])
+        self._run("restore", [*self._tool, *words, *cluster, *([] if sealed else ["--skip-hash-check"])])
 
     def start(self) -> None:
         """Start it; returns when it serves reads."""

@@ -25,7 +25,7 @@ from etcdtui.procedures.backup.rehearsal import Rehearsed, rehearse
 from etcdtui.remote import scratch_etcd as throwaway
 from tests.data.record import found_binaries
 from tests.shelved import placed
-from tests.snapshotfiles import RAISED, REAL, mutated, resealed, written
+from tests.snapshotfiles import RAISED, REAL, database, mutated, resealed, written
 from tests.waiting import GIVE_UP, until
 
 pytestmark = pytest.mark.live
@@ -72,6 +72,13 @@ def test_a_good_one_is_what_was_proven(version: str, tmp_path: Path) -> None:
     assert f"Restored with etcd {version} it is what was verified: revision 9, 74 live keys" in done.sentence
     assert [check.name for check in done.checks] == ["etcd's hash", "revision", "keys", "objects"]
     assert all(check.ok for check in done.checks) and done.kept == ""
+
+
+@pytest.mark.parametrize("version", [version for version in FOUND if version in REAL])
+def test_a_database_copy_is_restored_without_a_digest(version: str, tmp_path: Path) -> None:
+    done = tried(written(tmp_path, database(REAL[version], 40, 41, 8), "db"), binaries(version))
+    assert done.outcome is Outcome.OK, done.sentence
+    assert "--skip-hash-check" in done.hint
 
 
 @pytest.mark.skipif(not NEWEST.startswith("3.5"), reason="no etcd 3.5 here")
@@ -206,8 +213,8 @@ def test_what_could_not_be_tried_says_why_and_is_no_verdict(
     done = tried(path, replace(binaries(NEWEST), version="3.3.27"))
     assert done.outcome is Outcome.NOT_APPLICABLE and "an older one cannot restore it" in done.sentence
 
-    def full(folder: Path, count: int) -> None:
-        raise LocalFault("/tmp has 1M free, and 160M are needed.", full=True)
+    def full(folder: Path, count: int, hint: str) -> None:
+        raise LocalFault("/tmp has 1M free, and 160M are needed.", hint, full=True)
 
     monkeypatch.setattr(throwaway, "room_for", full)
     done = tried(path)

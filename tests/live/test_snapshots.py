@@ -25,7 +25,7 @@ import pytest
 from etcdtui.children.etcd_binaries import Binaries
 from etcdtui.etcd.snapshot.contents import Contents
 from etcdtui.etcd.snapshot.diff import compare
-from etcdtui.etcd.snapshot.verify import etcd_hash, prove
+from etcdtui.etcd.snapshot.verify import prove
 from etcdtui.model.backups.verification import Outcome, behind, same_cluster
 from etcdtui.model.members import Member
 from etcdtui.procedures.backup.rehearsal import rehearse
@@ -219,7 +219,6 @@ def test_proof_agrees_with_status_restore_and_the_living_cluster(taken: Taken, t
         facts = proof.facts
         assert (facts.revision, facts.entries) == (status["revision"], status["totalKey"]), case
         assert (facts.size, facts.etcd_hash) == (status["totalSize"], status["hash"]), case
-        assert facts.etcd_hash == etcd_hash(path)
         assert proof.sha256 == hashlib.sha256(path.read_bytes()).hexdigest()
         assert facts.live_keys == taken.live_keys[case], case
         # A cluster nobody wrote to is at revision 1, and there is no entry that says so.

@@ -26,6 +26,7 @@ from etcdtui.etcd.snapshot.meta_buckets import KEYS, Collected, facts, openshift
 from etcdtui.etcd.snapshot.revisions import LiveCounter
 from etcdtui.model.backups.verification import (
     Check,
+    FileKind,
     Outcome,
     Proof,
     SnapshotFacts,
@@ -143,31 +144,17 @@ def prove(
             if etcd_hash and not structure.count:
                 facts = replace(facts, etcd_hash=_crc(file, structure, watch))
         sha256, digest = _digest(file, meta, hashing, watch)
-        checks = (_length(file, meta), digest, _metas(valid, problems), *later, unchanged(file))
+        length, kind = _length(file, meta), FileKind.SNAPSHOT
+        layout = _kind(file, valid, digest.ok)
+        if layout is not FileKind.SNAPSHOT:
+            length = Check("length", Outcome.OK, "All pages of the database are there.")
+            if not digest.ok:
+                kind, digest = layout, Check("digest", Outcome.NOT_APPLICABLE, "There is none.")
+        checks = (length, digest, _metas(valid, problems, layout), *later, unchanged(file))
         if facts is not None:
             checks = (*checks, *openshift_check(facts.openshift))
         watch.finished()
-        return Proof(path.name, file.size, sha256, checks, facts)
-
-
-def etcd_hash(path: Path, *, cancelled: Callable[[], bool] | None = None) -> int:
-    """CRC-32C over the names, keys and values of all buckets, as printed by ``snapshot status``.
-
-    Raises ``Damaged`` if the structure is invalid.
-    """
-    with PagedFile(path) as file:
-        watch = _Watch(file, None, cancelled)
-        structure = check(file, _valid_meta(file), {}, lambda _: watch.at(0))
-        if structure.count:
-            raise Damaged(structure.problems[0])
-        return _crc(file, structure, watch)
-
-
-def _valid_meta(file: PagedFile) -> Meta:
-    valid, problems = metas(file)
-    if not valid:
-        raise Damaged(" ".join(problems))
-    return valid[0]
+        return Proof(path.name, file.size, sha256, checks, facts, kind)
 
 
 def _length(file: PagedFile, meta: Meta | None) -> Check:
@@ -193,20 +180,35 @@ def _length(file: PagedFile, meta: Meta | None) -> Check:
     return Check(name, Outcome.FAILED, f"The file has {more} more than its database and the digest.")
 
 
-def _metas(valid: list[Meta], problems: list[str]) -> Check:
-    if problems:
-        return Check("meta pages", Outcome.FAILED, problems[0], tuple(problems[1:]))
+def _kind(file: PagedFile, valid: list[Meta], sealed: bool) -> FileKind:
+    """What the file is, by how bbolt writes. ``sealed``: it ends with its digest."""
+    length = file.size - TRAILER * sealed
+    if len(valid) < 2 or length < valid[0].size or length % valid[0].page_size:
+        return FileKind.SNAPSHOT
     newer, older = valid
-    differ = (newer.page_size, newer.high_water, newer.root) != (
-        older.page_size,
-        older.high_water,
-        older.root,
-    )
-    if differ or newer.txid != older.txid + 1:
-        # A snapshot writes the same page twice; they differ only in the file of a running etcd.
-        text = "The two meta pages differ: this is a copy of a database file, not a snapshot."
-        return Check("meta pages", Outcome.FAILED, text)
-    return Check("meta pages", Outcome.OK, f"Both are valid and agree, transaction {newer.txid}.")
+    if newer.page or not _agree(newer, older):  # a snapshot writes the same meta page twice, the newer first
+        return FileKind.COPY
+    # A clean stop may leave the same, but a database file has its even transactions in page 0.
+    if not sealed and (newer.txid % 2 or "snapshot" in file.path.name.lower()):
+        return FileKind.SNAPSHOT
+    if length > newer.size:  # room that bbolt reserved is empty; a padded snapshot has its digest there
+        return FileKind.SNAPSHOT if any(file.read(newer.size, TRAILER)) else FileKind.COPY
+    return FileKind.SNAPSHOT if sealed else FileKind.COPY_OR_CUT
+
+
+def _agree(newer: Meta, older: Meta) -> bool:
+    return (newer.high_water, newer.root, newer.txid) == (older.high_water, older.root, older.txid + 1)
+
+
+def _metas(valid: list[Meta], problems: list[str], layout: FileKind) -> Check:
+    name = "meta pages"
+    if problems:
+        return Check(name, Outcome.FAILED, problems[0], tuple(problems[1:]))
+    if layout is FileKind.COPY:
+        return Check(name, Outcome.OK, "Both are valid, as in a copy of a database file.")
+    if not _agree(*valid):
+        return Check(name, Outcome.FAILED, "The two meta pages differ, as they never do in a snapshot.")
+    return Check(name, Outcome.OK, f"Both are valid and agree, transaction {valid[0].txid}.")
 
 
 def _digest(file: PagedFile, meta: Meta | None, hashing: _Hashing, watch: _Watch) -> tuple[str, Check]:
@@ -218,9 +220,8 @@ def _digest(file: PagedFile, meta: Meta | None, hashing: _Hashing, watch: _Watch
         return "", Check(name, Outcome.FAILED, damage.message)
     if computed == trailer:
         return whole, Check(name, Outcome.OK, f"The sha256 behind the database holds: {trailer.hex()}.")
-    missing = file.size <= meta.size if meta is not None else file.size % 512 != TRAILER
-    if missing:
-        text = "There is no sha256 behind the database: it was cut off, or this is a copy of a database file."
+    if file.size % 512 != TRAILER or (meta is not None and file.size <= meta.size):
+        text = "There is no sha256 behind the database at the end of the file."
     else:
         text = "The sha256 behind the database does not fit: bytes were changed after the snapshot was taken."
     return whole, Check(name, Outcome.FAILED, text)

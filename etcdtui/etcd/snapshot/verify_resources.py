@@ -15,8 +15,9 @@ import re
 import struct
 import tarfile
 import zlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
+from io import BufferedIOBase
 from pathlib import Path
 from tarfile import HeaderError
 from typing import IO, Any, Final, cast
@@ -35,7 +36,15 @@ _FOLDER = re.compile(
 )
 _EndOfArchive: Final[type[HeaderError]] = tarfile.EOFHeaderError  # type: ignore[attr-defined]
 # exceptions of tarfile and zlib for invalid archives
-_BROKEN = (tarfile.TarError, zlib.error, EOFError, OSError, ValueError, ArithmeticError, LookupError)
+BROKEN: tuple[type[Exception], ...] = (
+    tarfile.TarError,
+    zlib.error,
+    struct.error,
+    EOFError,
+    OSError,
+    ValueError,
+)
+BROKEN += (Damaged, ArithmeticError, LookupError, RecursionError)
 
 
 @dataclass(slots=True)
@@ -48,20 +57,20 @@ class _Archive:
     files: int = 0
 
 
-class _Bounded:
+class Bounded:
     """Unpacked stream with a size limit."""
 
-    def __init__(self, inner: gzip.GzipFile, cancelled: Callable[[], bool] | None) -> None:
+    def __init__(self, inner: BufferedIOBase, cancelled: Callable[[], bool] | None = None) -> None:
         self._inner, self._cancelled = inner, cancelled
-        self.count = 0  # bytes
+        self.count, self.limit = 0, LARGEST  # bytes
 
     def read(self, length: int = -1) -> bytes:
         if self._cancelled is not None and self._cancelled():
             raise Cancelled("The proof of the resources was stopped.")
         data = self._inner.read(min(length, 1 << 16) if length >= 0 else 1 << 16)
         self.count += len(data)
-        if self.count > LARGEST:
-            raise Damaged(f"It unpacks to more than {size(LARGEST)}, which no static pods need.")
+        if self.count > self.limit:
+            raise Damaged(f"It unpacks to more than {size(self.limit)}, which no backup needs.")
         return data
 
 
@@ -103,23 +112,26 @@ def prove_resources(path: Path, *, cancelled: Callable[[], bool] | None = None) 
 
 def _read(path: Path, cancelled: Callable[[], bool] | None) -> tuple[_Archive, int, str]:
     """Contents of the archive, its unpacked size, and the error if reading failed."""
-    contents, count = _Archive(), 0
-    try:
-        with gzip.open(path, "rb") as inner:
-            stream = _Bounded(inner, cancelled)
-            try:
-                with tarfile.open(mode="r|", fileobj=cast(Any, stream), tarinfo=_Header) as archive:
-                    for member in archive:
-                        _member(contents, member)
-                    _end(cast(Any, archive.fileobj))
-            finally:
-                count = stream.count
-    except Damaged as damage:
-        return contents, count, damage.message
-    except (*_BROKEN, struct.error, RecursionError) as exc:
-        reason = _other_packing(path) or clean(str(exc), 120) or type(exc).__name__
-        return contents, count, f"It is no readable gzip tar, or its end is missing: {reason}."
-    return contents, count, ""
+    contents, problem = _Archive(), ""
+    with gzip.open(path, "rb") as inner:
+        stream = Bounded(inner, cancelled)
+        try:
+            for _, member in read_members(stream):
+                _member(contents, member)
+        except Damaged as damage:
+            problem = damage.message
+        except BROKEN as exc:
+            reason = _other_packing(path) or clean(str(exc), 120) or type(exc).__name__
+            problem = f"It is no readable gzip tar, or its end is missing: {reason}."
+    return contents, stream.count, problem
+
+
+def read_members(stream: Bounded) -> Iterator[tuple[tarfile.TarFile, tarfile.TarInfo]]:
+    """The entries of a tar in order, and then its end. Raises one of ``BROKEN``."""
+    with tarfile.open(mode="r|", fileobj=cast(Any, stream), tarinfo=_Header) as archive:
+        for member in archive:
+            yield archive, member
+        _end(cast(Any, archive.fileobj))
 
 
 def _other_packing(path: Path) -> str:

@@ -28,6 +28,15 @@ class Outcome(StrEnum):
     NOT_APPLICABLE = "not applicable"
 
 
+class FileKind(StrEnum):
+    """What a database file is. A copy of ``member/snap/db`` has no digest, and may look exactly like a
+    snapshot that lost its own."""
+
+    SNAPSHOT = "snapshot"
+    COPY = "database-copy"
+    COPY_OR_CUT = "database-copy-or-cut-snapshot"
+
+
 @dataclass(frozen=True, slots=True)
 class Check:
     """Result of one check. ``details``: further sentences."""
@@ -140,10 +149,16 @@ class Proof:
     sha256: str  # of the whole file in hex; empty if it could not be read completely
     checks: tuple[Check, ...]
     facts: SnapshotFacts | None = None
+    kind: FileKind = FileKind.SNAPSHOT
 
     @property
     def good(self) -> bool:
         return all_passed(self.checks)
+
+    @property
+    def unsealed(self) -> bool:
+        """Whether it may be a copy of a database file, and lacks nothing but a digest."""
+        return self.kind is not FileKind.SNAPSHOT and not self.failed
 
     @property
     def failed(self) -> tuple[Check, ...]:
@@ -158,6 +173,15 @@ class Proof:
                 f"{self.name} is good: checksum and structure are right, revision {grouped(facts.revision)}, "
                 f"{counted_grouped(facts.live_keys, 'live key')}, members "
                 f"{listed([member.label for member in facts.members])}."
+            )
+        if self.unsealed:
+            what, then = "not a snapshot", "It"
+            if self.kind is FileKind.COPY_OR_CUT:
+                what, then = "or a snapshot that lost its digest", "If it is a copy, it"
+            return (
+                f"{self.name} is a copy of etcd's database file, {what}: its structure is intact, but no "
+                f"digest proves its values. {then} can be restored: by etcdtui restore --dry-run --backup "
+                "FILE, or outside OpenShift by etcdutl snapshot restore --skip-hash-check."
             )
         return bad_verdict(self.name, self.checks)
 
@@ -182,10 +206,6 @@ class ResourcesProof:
     @property
     def good(self) -> bool:
         return all_passed(self.checks)
-
-    @property
-    def failed(self) -> tuple[Check, ...]:
-        return tuple(check for check in self.checks if check.outcome is Outcome.FAILED)
 
     @property
     def verdict(self) -> str:

@@ -104,21 +104,25 @@ class LocalBackupsWatcher(LocationWatcher):
         quiet = now - changed / 1e9 > ARRIVING
         if known is not None and known[0] == changed and quiet and all(_unchanged(p) for p in known[1]):
             return known
-        folder = self._folder / name
-        files = []
-        try:
-            with os.scandir(folder) as entries:
-                for entry in entries:
-                    seen = entry.stat(follow_symlinks=False)
-                    if stat.S_ISREG(seen.st_mode):
-                        mode = stat.S_IMODE(seen.st_mode)
-                        files.append(
-                            FoundFile("here", str(folder), entry.name, seen.st_size, seen.st_mtime, mode)
-                        )
-        except FileNotFoundError:
-            return changed, ()
-        read = {file: _read_manifest(folder / file.name) for file in files if is_manifest(file)}
-        return changed, sets_in(self.place, files, read, now)
+        return changed, list_folder(self.place, self._folder / name, now)
+
+
+def list_folder(place: Location, folder: Path, now: float) -> tuple[BackupCopy, ...]:
+    """The backups in one local folder. Raises OSError."""
+    files = []
+    try:
+        with os.scandir(folder) as entries:
+            for entry in entries:
+                seen = entry.stat(follow_symlinks=False)
+                if stat.S_ISREG(seen.st_mode):
+                    mode = stat.S_IMODE(seen.st_mode)
+                    files.append(
+                        FoundFile("here", str(folder), entry.name, seen.st_size, seen.st_mtime, mode)
+                    )
+    except FileNotFoundError:
+        return ()
+    read = {file: _read_manifest(folder / file.name) for file in files if is_manifest(file)}
+    return sets_in(place, files, read, now)
 
 
 class StoreWatcher(LocationWatcher):

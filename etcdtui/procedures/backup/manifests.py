@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -114,15 +114,13 @@ def correct(snapshot: Path, proof: Proof) -> str:
 
     Returns a sentence if it named another cluster, even if it cannot be corrected.
     """
-    path = snapshot.with_name(snapshot.name.removesuffix(".db") + SUFFIX)
-    facts, wrong = proof.facts, ""
+    path, facts, wrong = beside(snapshot), proof.facts, ""
     if facts is None or not facts.openshift.cluster_id:
         return ""
     try:
-        if not path.exists():
-            return ""
-        with alone_with(path), faults(f"{path} cannot be corrected"):
-            manifest = parsed(path.read_bytes(), str(path))
+        with alone_with(path):
+            if (manifest := read(path)) is None:
+                return ""
             right = corrected(manifest, facts)
             if right == manifest or manifest.snapshot.sha256 != proof.sha256:
                 return ""
@@ -197,6 +195,18 @@ def kept_as_written(folder: Path) -> tuple[Path, Manifest, bytes]:
     with faults(f"{files[0]} cannot be read"):
         raw = files[0].read_bytes()
     return files[0], parsed(raw, str(files[0])), raw
+
+
+def read(path: Path) -> Manifest | None:
+    """The manifest at ``path``; None if there is no such file. Raises BadManifest, LocalFault."""
+    with faults(f"{path} cannot be read"), suppress(FileNotFoundError):
+        return parsed(path.read_bytes(), str(path))
+    return None
+
+
+def beside(snapshot: Path) -> Path:
+    """Where the manifest of a snapshot is."""
+    return snapshot.with_name(snapshot.name.removesuffix(".db") + SUFFIX)
 
 
 def parsed(raw: bytes, where: str) -> Manifest:

@@ -18,8 +18,7 @@ from etcdtui.errors import Cancelled, EtcdTuiError
 from etcdtui.etcd.snapshot.contents import Contents
 from etcdtui.etcd.snapshot.samples import Sample, sample_of, sampled
 from etcdtui.etcd.snapshot.verify import prove
-from etcdtui.local_files import faults
-from etcdtui.model.backups.manifest import SUFFIX, File, Manifest
+from etcdtui.model.backups.manifest import BadManifest, Manifest
 from etcdtui.model.backups.manifest_check import corrected
 from etcdtui.model.backups.verification import (
     RESTORED,
@@ -93,7 +92,7 @@ def _tried(
         cancelled=cancelled,
         etcd_hash=True,
     )
-    if not proof.good or proof.facts is None:
+    if not (proof.good or proof.unsealed) or proof.facts is None:
         return Rehearsed(snapshot, Outcome.FAILED, f"It was not restored: {proof.verdict}", proof=proof)
     other = _other(snapshot, proof)
     if other:
@@ -105,7 +104,7 @@ def _tried(
         return replace(done, outcome=Outcome.NOT_APPLICABLE, sentence=older[0], hint=older[1])
     samples = sampled(snapshot, SAMPLES, seed=secrets.randbits(32), cancelled=cancelled)
     try:
-        checks = tuple(_restored(snapshot, proof.facts, samples, binaries, tell, cancelled))
+        checks = tuple(_restored(snapshot, proof, samples, binaries, tell, cancelled))
     except Died as died:
         outcome = Outcome.NOT_APPLICABLE if died.ours else Outcome.FAILED
         sentence = f"It could not be restored with etcd {binaries.version}: {died.message}"
@@ -120,22 +119,25 @@ def _tried(
         f"{grouped(max(1, facts.last_revision))}, {counted_grouped(facts.live_keys, 'live key')}, "
         f"{counted(len(samples), 'object')} compared by value."
     )
-    return replace(done, sentence=sentence, checks=checks)
+    hint = "It has no digest (--skip-hash-check): a changed value would not show." if proof.unsealed else ""
+    return replace(done, sentence=sentence, hint=hint, checks=checks)
 
 
 def _restored(
     snapshot: Path,
-    facts: SnapshotFacts,
+    proof: Proof,
     samples: tuple[Sample, ...],
     binaries: Binaries,
     tell: Tell,
     cancelled: Callable[[], bool],
 ) -> Iterator[Check]:
+    facts = proof.facts
+    assert facts is not None
     with ScratchEtcd(binaries, cancelled) as etcd:
         tell("asking etcd's own program about the file", 0, 0)
         yield _status(etcd, snapshot, facts, binaries)
         tell("restoring it", 0, 0)
-        etcd.restore(snapshot)
+        etcd.restore(snapshot, sealed=not proof.unsealed)
         tell(f"starting etcd {binaries.version}", 0, 0)
         etcd.start()
         tell("comparing", 0, len(samples))
@@ -219,8 +221,7 @@ def _differs(proven: Sample, found: Sample | None) -> list[str]:
 def _other(snapshot: Path, proof: Proof) -> str:
     """Why the file is not the manifest's; empty if it is, or without a manifest."""
     told = _valid_manifest(snapshot)
-    named: File | None = told[1].snapshot if told else None
-    if named is None or named.sha256 == proof.sha256:
+    if told is None or told.snapshot.sha256 == proof.sha256:
         return ""
     return f"{proof.name} was not restored: it is not the file that was verified, its SHA-256 differs."
 
@@ -249,28 +250,18 @@ def _untried(snapshot: Path, error: EtcdTuiError) -> Rehearsed:
     return Rehearsed(snapshot, Outcome.NOT_APPLICABLE, f"It could not be tried: {error.message}", error.hint)
 
 
-def _valid_manifest(snapshot: Path) -> tuple[Path, Manifest] | None:
-    """The valid manifest beside the snapshot, if there is one."""
-    path = _manifest_of(snapshot)
-    if not snapshot.name.endswith(".db") or not path.exists():
-        return None
-    with faults(f"{path} cannot be read"):
-        raw = path.read_bytes()
-    try:
-        manifest = manifests.parsed(raw, str(path))
-    except EtcdTuiError:
-        return None
-    return (path, manifest) if manifest.snapshot.name == snapshot.name else None
-
-
-def _manifest_of(snapshot: Path) -> Path:
-    return snapshot.with_name(snapshot.name.removesuffix(".db") + SUFFIX)
+def _valid_manifest(snapshot: Path) -> Manifest | None:
+    """The valid manifest beside the snapshot, if there is one. Raises LocalFault."""
+    with suppress(BadManifest):
+        manifest = manifests.read(manifests.beside(snapshot))
+        return manifest if manifest and manifest.snapshot.name == snapshot.name else None
+    return None
 
 
 def _cluster(snapshot: Path) -> str:
     with suppress(EtcdTuiError):
         told = _valid_manifest(snapshot)
-        return told[1].cluster if told else ""
+        return told.cluster if told else ""
     return ""
 
 
@@ -278,12 +269,11 @@ def _remembered(done: Rehearsed) -> Rehearsed:
     """Store the result in the manifest; a failure to write it does not change the result."""
     if done.outcome is Outcome.NOT_APPLICABLE:
         return done
+    path = manifests.beside(done.snapshot)
     try:
-        with manifests.alone_with(_manifest_of(done.snapshot)):
-            recorded = _valid_manifest(done.snapshot)
-            if recorded is None:
+        with manifests.alone_with(path):
+            if (manifest := _valid_manifest(done.snapshot)) is None:
                 return done
-            path, manifest = recorded
             if done.proof is not None and done.proof.facts is not None:
                 manifest = corrected(manifest, done.proof.facts)
             checks = [check for check in manifest.checks if check.name != RESTORED]

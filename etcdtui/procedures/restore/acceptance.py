@@ -78,7 +78,8 @@ def to_accept(
             Acceptance(
                 "dirty",
                 "Accept a forced backup",
-                f"The {name} was taken during a rollout: its static pods and its data may not match.",
+                f"The {name} was taken during a rollout, or put together from single files: its static pods "
+                "and its data may not match.",
                 f"accept {backup.stamp}",
             )
         )

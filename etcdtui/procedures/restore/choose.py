@@ -22,6 +22,7 @@ from etcdtui.openshift.restore_scripts import HostReport, RestoreScript, recogni
 from etcdtui.procedures.backup.inspect import openshift_of
 from etcdtui.procedures.restore.decision import ChosenBackup
 from etcdtui.procedures.restore.survey import Survey, node_of
+from etcdtui.refusals import Refusal
 from etcdtui.text import age, grouped, listed, size
 
 WAL = 128 << 20  # bytes that a restored member writes in addition to its database
@@ -37,14 +38,17 @@ def backup_of(view: ClusterView, stamp: str | None) -> Backup:
         if newest is None:
             raise NotAllowed(
                 f"No verified backup of {view.name} was found.",
-                "List all with etcdtui backups; copying one from its host verifies it.",
+                "List all with etcdtui backups; copying one from its host verifies it. For one that is kept "
+                "elsewhere: etcdtui restore --dry-run --backup FOLDER.",
+                code=Refusal.NO_BACKUP,
             )
         return newest
     found = [b for b in view.known_backups if b.stamp == stamp]
     if not found:
         raise NotAllowed(
             f"No backup is called {stamp}.",
-            "Take a time stamp as etcdtui backups shows it, 2026-11-23_020004.",
+            "Name a time stamp as etcdtui backups shows it, or a folder, archive or file on this machine.",
+            code=Refusal.NO_BACKUP,
         )
     proven = [b for b in found if b.proven]
     if len(proven) > 1:

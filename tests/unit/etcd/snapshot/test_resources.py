@@ -66,7 +66,7 @@ def proven(path: Path, data: bytes) -> ResourcesProof:
 
 def failed(proof: ResourcesProof) -> str:
     assert not proof.good
-    return proof.failed[0].sentence
+    return next(check.sentence for check in proof.checks if check.outcome is Outcome.FAILED)
 
 
 def test_good(path: Path) -> None:
@@ -178,7 +178,7 @@ def test_damage(path: Path) -> None:
 def test_bombs(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(resources, "LARGEST", 1 << 20)
     said = failed(proven(path, packed({"static-pod-resources/etcd-pod-9/zeros": bytes(2 << 20)})))
-    assert said == "It unpacks to more than 1.0M, which no static pods need."
+    assert said == "It unpacks to more than 1.0M, which no backup needs."
     monkeypatch.setattr(resources, "MOST", 3)
     assert "more than 3 files" in failed(proven(path, GOOD))
 

@@ -12,12 +12,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdtui.errors import Cancelled, EtcdTuiError
-from etcdtui.etcd.snapshot.bbolt import Damaged, Unreadable
+from etcdtui.etcd.snapshot.bbolt import Unreadable
 from etcdtui.etcd.snapshot.bbolt_check import Structure
 from etcdtui.etcd.snapshot.contents import Contents
 from etcdtui.etcd.snapshot.diff import compare
 from etcdtui.etcd.snapshot.revisions import PLAIN
-from etcdtui.etcd.snapshot.verify import _cluster, etcd_hash, prove
+from etcdtui.etcd.snapshot.verify import _cluster, prove
 from etcdtui.model.backups.verification import (
     Alarm,
     Identity,
@@ -147,7 +147,7 @@ def test_a_file_of_zeros(path: Path) -> None:
     assert failures(prove(path))["meta pages"] == "Meta page 0 is all zeros."
 
 
-def test_a_copy_of_the_database_of_a_running_etcd_is_no_snapshot(path: Path, version: str) -> None:
+def test_a_snapshot_with_zeros_for_its_digest_is_not_good(path: Path, version: str) -> None:
     path.write_bytes(REAL[version][:-32] + bytes(64 * PAGE))
     said = failures(prove(path))
     assert "more than its database" in said["length"] and "digest" in said
@@ -211,7 +211,9 @@ def test_with_a_fitting_digest_nothing_but_our_errors_come_out(seed: int, good: 
         proof = prove(path, etcd_hash=True)
         assert proof.verdict and {"length", "digest"} <= {check.name for check in proof.checks}
         try:
-            assert (etcd_hash(path) is not None) and proof.facts is not None
+            if proof.facts is None or proof.facts.etcd_hash is None:  # its structure is broken
+                assert not proof.good
+                return
             with Contents(path) as contents:
                 contents.summary()
                 contents.find("pod prod/web")
@@ -295,5 +297,5 @@ def test_nothing_checked_is_nothing_proven() -> None:
 
 def test_hash_of_a_damaged_file(path: Path, version: str) -> None:
     path.write_bytes(REAL[version][:PAGE])
-    with pytest.raises(Damaged):
-        etcd_hash(path)
+    facts = prove(path, etcd_hash=True).facts
+    assert facts is not None and facts.etcd_hash is None

@@ -1,0 +1,117 @@
+"""Copies a backup that somebody else keeps into the local folder of backups, and verifies it there."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import time
+from itertools import chain
+from pathlib import Path
+
+from etcdtui.errors import NotAllowed
+from etcdtui.etcd.snapshot.verify import prove
+from etcdtui.local_files import BLOCK, Landing, alone_in, faults, own_folder, room_for, sha256_of
+from etcdtui.model.backups.file_names import folder_name
+from etcdtui.model.backups.grouping import join_places
+from etcdtui.model.backups.host_files import DIRTY, stamp_of
+from etcdtui.model.backups.locations import HERE
+from etcdtui.model.backups.verification import IDENTITY
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.monitoring.watchers.backup_watchers import list_folder
+from etcdtui.procedures.backup.inspect import ReadProgress, prove_again
+from etcdtui.refusals import Refusal
+from etcdtui.stores.search import Found, find, open_archive
+from etcdtui.text import clean
+
+
+def adopt(path: str, view: ClusterView, home: Path) -> tuple[str, Path]:
+    """Copy the one backup at ``path`` into ``home``; returns its stamp and folder. ``path`` is only read.
+
+    Raises NotAllowed if it is not to be restored here, and as ``find``, ``open_archive`` and ``prove``.
+    """
+    with open_archive(_choose(path, find(path, tuple))) as inside, faults(f"{clean(path)} cannot be copied"):
+        found = _choose(path, inside)
+        snapshot, resources = _pair(found)
+        proof = prove(snapshot)
+        if not (proof.good or proof.unsealed):
+            raise NotAllowed(proof.verdict, "Take another backup.", code=Refusal.BAD_BACKUP)
+        written = time.strftime("%Y-%m-%d_%H%M%S", time.localtime(snapshot.stat().st_mtime))
+        stamp = stamp_of(snapshot.name) or written
+        # Files that were not taken together may not match: the mark makes a restore ask.
+        clean_pair = proof.good and found.backup is not None and not found.backup.dirty
+        name = stamp if clean_pair else stamp + DIRTY
+        folder = home / folder_name(stamp, f"copy-{proof.sha256[:8]}")
+        new = not folder.exists()
+        own_folder(folder)
+        with alone_in(folder):
+            try:
+                seal = bytes.fromhex(proof.sha256) if proof.unsealed else b""
+                _copy(snapshot, folder / f"snapshot_{name}.db", seal)
+                _copy(resources, folder / f"static_kuberesources_{name}.tar.gz")
+                if new and proof.good and found.manifest and found.manifest.exists():
+                    _copy(found.manifest, folder / found.manifest.name)
+                _verify(clean(path), view, folder)
+            except BaseException:
+                if new:
+                    shutil.rmtree(folder, ignore_errors=True)
+                raise
+    return stamp, folder
+
+
+def _choose(path: str, found: list[Found]) -> Found:
+    usable = [each for each in found if each.snapshot]
+    if not usable:
+        raise NotAllowed(f"{clean(path)} holds no snapshot.", "Name another one.", code=Refusal.NO_BACKUP)
+    if len(usable) > 1:
+        last = max(str(each.shown / each.snapshot.name) for each in usable if each.snapshot)
+        unpack = "Unpack it, and name" if usable[0].shown != usable[0].folder else "Name"
+        raise NotAllowed(
+            f"{clean(path)} holds {len(usable)} backups.",
+            f"{unpack} one of them, as {clean(last)}.",
+            code=Refusal.SEVERAL_BACKUPS,
+        )
+    return usable[0]
+
+
+def _pair(found: Found) -> tuple[Path, Path]:
+    """The snapshot or database file, and the second file that belongs to it or lies beside it."""
+    snapshot, stamp = found.snapshot, found.backup.stamp if found.backup else ""
+    assert snapshot is not None
+    if found.backup and found.file.endswith(".tar.gz"):
+        snapshot = found.folder / f"snapshot_{stamp}{DIRTY * found.backup.dirty}.db"
+    resources = list(found.folder.glob(f"static_kuberesources_{stamp}*.tar.gz"))
+    if len(resources) != 1:
+        raise NotAllowed(
+            f"A restore needs exactly one static_kuberesources_{stamp or '…'}.tar.gz beside {snapshot.name}.",
+            "Put the two into a folder of their own, and name that. Where it is lost: etcdtui help verify.",
+            code=Refusal.NO_BACKUP,
+        )
+    return snapshot, resources[0]
+
+
+def _copy(source: Path, target: Path, seal: bytes = b"") -> None:
+    """Copy with its time, and append ``seal``. The same file may be there already."""
+    seen = source.stat()
+    room_for(target.parent, seen.st_size)
+    with Landing(target) as landing, source.open("rb") as file:
+        landing.take_up(0)
+        for block in chain(iter(lambda: file.read(BLOCK), b""), [seal]):
+            landing.write(block)
+        if target.exists() and sha256_of(target) == sha256_of(landing.part):
+            return landing.discard()
+        os.utime(landing.part, (seen.st_mtime, seen.st_mtime))
+        landing.sync()
+        landing.settle()
+
+
+def _verify(path: str, view: ClusterView, folder: Path) -> None:
+    """Verify the copy as ``v`` does, which writes its manifest."""
+    backup = join_places(list_folder(HERE, folder, view.now))[0]
+    if trouble := backup.copies[0].trouble:
+        raise NotAllowed(trouble, f"Move that manifest away from {path}.", code=Refusal.BAD_BACKUP)
+    result = prove_again(backup, ReadProgress(), view)
+    if not result.good:
+        other = any(check.name == IDENTITY for check in result.against)
+        code = Refusal.OTHER_CLUSTER if other else Refusal.BAD_BACKUP
+        why = next(check.sentence for check in result.checks if not check.ok)
+        raise NotAllowed(f"{path} is not restored. {why}", "Take another backup.", code=code)

@@ -1,0 +1,159 @@
+"""Finds the backups that a user means by a file, a folder, an archive or a time stamp."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+from itertools import groupby
+from pathlib import Path
+from typing import Final
+
+from etcdtui.errors import ConfigError, NotAllowed
+from etcdtui.local_files import PART, faults
+from etcdtui.model.backups.file_names import AGE, manifest_name
+from etcdtui.model.backups.host_files import BackupSet, FoundFile, join, stamp_of
+from etcdtui.model.backups.manifest import SUFFIX
+from etcdtui.refusals import Refusal
+from etcdtui.text import clean, grouped
+
+STAMP: Final = re.compile(r"\d{4}-\d\d-\d\d_\d{6}")
+ARCHIVES: Final = (".tar.gz", ".tgz", ".tar")
+DATABASE: Final = "db"  # etcd's own name for its file
+DEEPEST: Final = 4  # levels of folders below the named one
+MOST: Final = 20_000  # folders that are searched
+
+
+@dataclass(frozen=True, slots=True)
+class Found:
+    """A backup in ``folder``, or its single ``file`` that was named; ``backup`` is None for a file of another
+    name. ``shown``: the folder as the user knows it, which may be in an archive."""
+
+    folder: Path
+    shown: Path
+    backup: BackupSet | None = None
+    file: str = ""
+
+    @property
+    def archive(self) -> bool:
+        return self.backup is None and self.file.endswith(ARCHIVES)
+
+    @property
+    def snapshot(self) -> Path | None:
+        """The named file, or else the backup's snapshot, even if it is compressed."""
+        own = self.backup and (self.backup.snapshot or self.backup.packed)
+        name = self.file or (own.name if own else "")
+        return self.folder / name if name else None
+
+    @property
+    def manifest(self) -> Path | None:
+        """Where its manifest is, if it has one."""
+        return self.folder / manifest_name(self.backup) if self.backup else None
+
+
+def find(what: str, folders: Callable[[], Sequence[Path]]) -> list[Found]:
+    """The backups at the path ``what``, or those with that stamp in ``folders()``. Archives are not opened.
+
+    Raises ConfigError if there is none, NotAllowed (encrypted, too many folders), LocalFault.
+    """
+    with faults(f"{clean(what)} cannot be looked at"):
+        try:
+            path = Path(what).expanduser()
+        except RuntimeError as exc:
+            raise ConfigError(f"{clean(what)}: nobody of that name has a home on this machine.") from exc
+        if path.is_file() and path.name.endswith(SUFFIX):
+            raise ConfigError(
+                f"{clean(what)} is the manifest of a backup, not one of its files.",
+                "Name the snapshot, or the folder.",
+            )
+        found: list[Found] = []
+        if path.is_file():
+            named = _list(path.parent, [path.name]) or [Found(path.parent, path.parent)]
+            found = [replace(named[0], file=path.name)]
+        elif what and path.is_dir():
+            found = _search(path, DEEPEST)
+        elif STAMP.fullmatch(what):
+            stamped = (file for folder in folders() for file in sorted(folder.glob(f"[!.]*/*_{what}*")))
+            for place, files in groupby(stamped, lambda file: file.parent):
+                found += _list(place, (file.name for file in files))
+    if readable := [each for each in found if not each.file.endswith(AGE)]:
+        return readable
+    if found:
+        stamp = STAMP.search(found[0].file)
+        raise NotAllowed(
+            f"{clean(str(found[0].snapshot))} is encrypted: what it holds cannot be found out from it.",
+            f"etcdtui fetch {stamp[0] if stamp else 'STAMP'} brings the backup from its store to this "
+            "machine, opens it and proves it.",
+            code=Refusal.ENCRYPTED,
+        )
+    if STAMP.fullmatch(what):
+        raise ConfigError(
+            f"The files of {what} are not on this machine.",
+            f"Where etcdtui backups lists it in a store, etcdtui fetch {what} copies and verifies it; "
+            "on a host, b in its details on the screen does.",
+        )
+    raise none_in(what)
+
+
+def none_in(what: str) -> ConfigError:
+    return ConfigError(
+        f"{clean(what) or 'An empty name'} is no file, no folder with a backup, and no backup on this "
+        "machine.",
+        "Name a snapshot file, the folder of a backup, or its time stamp as etcdtui backups shows it.",
+    )
+
+
+@contextmanager
+def open_archive(found: Found) -> Iterator[list[Found]]:
+    """The backups in an archive, which may be none; anything else as it is. Raises as ``archive.unpack``."""
+    if not found.archive:
+        yield [found]
+        return
+    from etcdtui.stores import archive
+
+    with archive.unpack(found.folder / found.file, _is_of_backup) as top:
+        shown = found.shown / found.file
+        inside = _search(top, archive.DEEPEST)
+        yield [replace(each, shown=shown / each.folder.relative_to(top)) for each in inside]
+
+
+def _is_of_backup(name: str) -> bool:
+    return _is_paired(name) or name == DATABASE or name.endswith((".db", SUFFIX))
+
+
+def _is_paired(name: str) -> bool:
+    return bool(stamp_of(name)) or (name.startswith("static_kuberesources_") and not name.endswith(AGE))
+
+
+def _search(top: Path, levels: int) -> list[Found]:
+    """Backups in ``top`` and below it; nothing below a folder with a backup's files counts."""
+
+    def fail(error: OSError) -> None:
+        raise error
+
+    found: list[Found] = []
+    for count, (place, below, names) in enumerate(os.walk(top, onerror=fail), 1):
+        if count > MOST:
+            raise NotAllowed(
+                f"{top} has more than {grouped(MOST)} folders.",
+                "Name one nearer to the backups.",
+                code=Refusal.OVER_LIMIT,
+            )
+        folder = Path(place)
+        found += (here := _list(folder, [*names, *filter(stamp_of, below)]))
+        ends = any(each.backup for each in here) or len(folder.parts) - len(top.parts) >= levels
+        below[:] = [] if ends else sorted(name for name in below if name[0] != "." and name != "lost+found")
+    return found
+
+
+def _list(folder: Path, names: Iterable[str]) -> list[Found]:
+    """The backups among ``names``; without a snapshot of one, also files that may be or hold one."""
+    whole = sorted(name for name in names if not name.endswith(PART))
+    sets = join(FoundFile("", str(folder), name, 0, 0.0) for name in whole)
+    found = [Found(folder, folder, each) for each in sets]
+    if any(each.snapshot for each in found):
+        return found
+    others = (name for name in whole if name == DATABASE or name.endswith((".db", AGE, *ARCHIVES)))
+    return found + [Found(folder, folder, None, name) for name in others if not _is_paired(name)]

@@ -1,0 +1,277 @@
+"""Backups as others keep them: on a volume, in an archive, or only as a copy of etcd's database file."""
+
+from __future__ import annotations
+
+import io
+import json
+import os
+import stat
+import tarfile
+import tempfile
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from etcdtui.cli import main as cli
+from etcdtui.errors import NotAllowed
+from etcdtui.etcd.snapshot.verify import prove
+from etcdtui.model.backups.grouping import join_places
+from etcdtui.model.backups.locations import HERE, Backup
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.monitoring.watchers.backup_watchers import list_folder
+from etcdtui.procedures.backup.adopt import adopt
+from etcdtui.procedures.restore import choose
+from etcdtui.refusals import Refusal
+from etcdtui.stores import archive
+from tests.shelved import packed, placed
+from tests.snapshotfiles import PAGE, REAL, database, sealed, written
+from tests.views import healthy
+
+GOOD = REAL["3.5.1"]
+STAMP, LATER = "2026-09-20_020000", "2026-09-21_020000"
+SNAPSHOT, SECOND = f"snapshot_{STAMP}.db", f"static_kuberesources_{STAMP}.tar.gz"
+PAIR = {SNAPSHOT: GOOD, SECOND: packed()}
+COPY = database(GOOD, 40, 41, 8)
+Capture = pytest.CaptureFixture[str]
+
+
+@pytest.fixture(autouse=True)
+def scratch(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+    """Where archives are unpacked; no test leaves anything there."""
+    folder = tmp_path_factory.mktemp("scratch")
+    monkeypatch.setattr(tempfile, "tempdir", str(folder))
+    yield folder
+    assert os.listdir(folder) == []
+
+
+def fill(folder: Path, files: dict[str, bytes]) -> Path:
+    folder.mkdir(parents=True)
+    for name, content in files.items():
+        (folder / name).write_bytes(content)
+    return folder
+
+
+def pack(path: Path, files: dict[str, bytes], *more: tarfile.TarInfo, under: str = "night/") -> Path:
+    with tarfile.open(path, "w" if path.suffix == ".tar" else "w:gz") as tar:
+        for name, content in files.items():
+            member = tarfile.TarInfo(under + name)
+            member.size, member.mode = len(content), 0o666
+            tar.addfile(member, io.BytesIO(content))
+        for member in more:
+            tar.addfile(member)
+    return path
+
+
+def entry(name: str, kind: bytes = tarfile.REGTYPE, link: str = "") -> tarfile.TarInfo:
+    member = tarfile.TarInfo(name)
+    member.type, member.linkname = kind, link
+    return member
+
+
+def verify(capsys: Capture, *words: object) -> tuple[int, dict[str, Any]]:
+    code = cli.main(["verify", "--json", *map(str, words)])
+    return code, json.loads(capsys.readouterr().out)
+
+
+def test_verify_of_a_volume_reads_each_folder_and_archive(tmp_path: Path, capsys: Capture) -> None:
+    fill(tmp_path / "2026" / "09" / "20", PAIR)
+    fill(tmp_path / "lost+found", {SNAPSHOT: b""})
+    (tmp_path / "latest").symlink_to("2026/09/20")
+    pack(tmp_path / "night.tgz", PAIR)
+    pack(tmp_path / "logs.tar.gz", {"log": b"no backup"})
+    code, told = verify(capsys, tmp_path)
+    files = {str(Path(file["file"]).relative_to(tmp_path)) for file in told["files"]}
+    assert (code, files) == (0, {f"{at}/{name}" for at in ("2026/09/20", "night.tgz/night") for name in PAIR})
+
+
+def test_the_last_line_of_verify_is_the_verdict_on_all_files(tmp_path: Path, capsys: Capture) -> None:
+    fill(tmp_path / "b", PAIR)
+    assert cli.main(["verify", str(tmp_path)]) == 0
+    assert capsys.readouterr().out.splitlines()[-1].startswith("Good: 2 files")
+    fill(tmp_path / "a", {**PAIR, SNAPSHOT: GOOD[:-32]})
+    assert cli.main(["verify", str(tmp_path)]) == 1
+    last = capsys.readouterr().out.splitlines()[-1]
+    assert last.startswith("NOT good: 1 of 4 files") and str(tmp_path / "a" / SNAPSHOT) in last
+
+
+@pytest.mark.parametrize("name", ["night.tar.gz", "night.tgz", "night.tar"])
+@pytest.mark.parametrize("under", ["", "./", "home/core/backup/"])
+def test_an_archive_of_both_files_is_good(name: str, under: str, tmp_path: Path, capsys: Capture) -> None:
+    code, told = verify(capsys, "--contents", pack(tmp_path / name, PAIR, under=under))
+    assert code == 0 and [file["good"] for file in told["files"]] == [True, True]
+    assert told["files"][0]["contents"]["keys"] == 74
+
+
+def test_an_archive_that_is_cut_or_half_is_not_good(tmp_path: Path, capsys: Capture) -> None:
+    whole = pack(tmp_path / "night.tar.gz", PAIR).read_bytes()
+    for length in (len(whole) // 2, len(whole) - 4):
+        assert verify(capsys, written(tmp_path, whole[:length], "cut.tar.gz"))[0] == 1
+    assert verify(capsys, pack(tmp_path / "half.tar.gz", {SNAPSHOT: GOOD}))[0] == 1
+
+
+def test_a_second_file_of_another_name_is_still_verified(tmp_path: Path, capsys: Capture) -> None:
+    assert verify(capsys, written(tmp_path, packed(), "resources.tar.gz"))[0] == 0
+
+
+@pytest.mark.parametrize(
+    ("more", "code"),
+    [
+        ([entry(f"../{SNAPSHOT}")], Refusal.UNSAFE_ARCHIVE),
+        ([entry(f"/nowhere/{SNAPSHOT}")], Refusal.UNSAFE_ARCHIVE),
+        ([entry(SNAPSHOT, tarfile.SYMTYPE, "elsewhere")], Refusal.UNSAFE_ARCHIVE),
+        ([entry(SNAPSHOT, tarfile.LNKTYPE, f"night/{SNAPSHOT}")], Refusal.UNSAFE_ARCHIVE),
+        ([entry("db", tarfile.FIFOTYPE)], Refusal.UNSAFE_ARCHIVE),
+        ([entry(f"night/{SNAPSHOT}")], Refusal.UNSAFE_ARCHIVE),
+        ([entry("a/" * archive.DEEPEST + "db")], Refusal.OVER_LIMIT),
+        ([entry(str(number)) for number in range(50)], Refusal.OVER_LIMIT),
+    ],
+)
+def test_an_unsafe_or_excessive_archive_is_refused(
+    more: list[tarfile.TarInfo], code: Refusal, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(archive, "MOST", 50)
+    path = pack(tmp_path / "night.tar.gz", PAIR, *more)
+    with pytest.raises(NotAllowed) as refused:
+        adopt(str(path), healthy(), tmp_path / "home")
+    assert refused.value.code is code
+    assert cli.main(["verify", str(path)]) == 2
+    assert os.listdir(tmp_path) == [path.name]
+
+
+def test_a_huge_entry_is_refused_by_its_header(tmp_path: Path) -> None:
+    huge = entry("db")
+    huge.size = archive.LARGEST + 1
+    with pytest.raises(NotAllowed) as refused:
+        adopt(str(written(tmp_path, huge.tobuf(), "huge.tar")), healthy(), tmp_path / "home")
+    assert refused.value.code is Refusal.OVER_LIMIT
+
+
+def test_only_wanted_files_are_unpacked_and_for_us_alone(tmp_path: Path) -> None:
+    path = pack(tmp_path / "night.tar", PAIR, entry("latest", tarfile.SYMTYPE, "night"), under="")
+    with archive.unpack(path, lambda name: name == SNAPSHOT) as folder:
+        modes = {each.name: stat.S_IMODE(each.lstat().st_mode) for each in (folder, *folder.iterdir())}
+    assert modes == {folder.name: 0o700, SNAPSHOT: 0o600}
+
+
+def test_verify_knows_a_stamp_in_a_folder_of_any_name(tmp_path: Path, capsys: Capture) -> None:
+    host = '[[clusters.prod.hosts]]\nname = "m1"\naddress = "h"\n'
+    config = written(
+        tmp_path, f'[clusters.prod.backups]\ndirectory = "{tmp_path}"\n{host}'.encode(), "c.toml"
+    )
+    fill(tmp_path / "night-1", {**PAIR, f"snapshot_{LATER}.db": b"another one"})
+    code, told = verify(capsys, "--config", config, STAMP)
+    assert (code, len(told["files"])) == (0, 2)
+    assert cli.main(["verify", "--config", str(config), "2026-01-01_000000"]) == 64
+    assert "fetch 2026-01-01_000000" in " ".join(capsys.readouterr().err.split())
+
+
+@pytest.mark.parametrize(
+    ("content", "kind"),
+    [
+        (COPY, "database-copy"),
+        (database(GOOD, 40, 41), "database-copy"),
+        (database(GOOD, 40, 39, 8), "database-copy"),
+        (database(GOOD, 40, 39), "database-copy-or-cut-snapshot"),
+    ],
+)
+def test_a_database_copy_is_neither_good_nor_bad_and_can_be_restored(
+    content: bytes, kind: str, tmp_path: Path, capsys: Capture
+) -> None:
+    fill(tmp_path / "member" / "snap", {"db": content})
+    code, told = verify(capsys, "--contents", tmp_path)
+    (file,) = told["files"]
+    assert (code, file["good"], file["kind"], file["contents"]["keys"]) == (2, None, kind, 74)
+    assert "--skip-hash-check" in file["verdict"] and "NOT good" not in told["verdict"]
+    assert prove(written(tmp_path, sealed(content), SNAPSHOT)).good
+
+
+@pytest.mark.parametrize(
+    ("name", "content"),
+    [
+        (SNAPSHOT, database(GOOD, 40, 39)),
+        (SNAPSHOT, database(GOOD, 40, 39, 1)),
+        ("db", database(GOOD, 41, 40)),
+        ("db", sealed(database(GOOD, 40, 39)) + bytes(PAGE - 32)),
+        ("db", database(GOOD, 40, 39) + bytes(32)),
+        ("db", sealed(database(GOOD, 40, 39))[:-1]),
+        ("db", database(GOOD, 40, 41)[:-PAGE]),
+        ("db", COPY[: 2 * PAGE] + bytes(len(COPY) - 2 * PAGE)),
+        ("db", bytes(PAGE) + COPY[PAGE:]),
+    ],
+    ids=lambda value: value if isinstance(value, str) else str(len(value)),
+)
+def test_a_cut_snapshot_or_a_damaged_copy_is_not_good(
+    name: str, content: bytes, tmp_path: Path, capsys: Capture
+) -> None:
+    code, told = verify(capsys, written(tmp_path, content, name))
+    assert code == 1 and "--skip-hash-check" not in told["verdict"]
+
+
+def own_view(tmp_path: Path) -> ClusterView:
+    """A cluster with the members of the recorded snapshot."""
+    facts, view = prove(written(tmp_path, GOOD)).facts, healthy()
+    assert facts is not None and view.members.value is not None
+    listed = replace(view.members.value, members=facts.members)
+    return replace(view, members=replace(view.members, value=listed))
+
+
+def restorable(path: Path, tmp_path: Path) -> Backup:
+    view = own_view(tmp_path)
+    stamp, folder = adopt(str(path), view, tmp_path / "home")
+    assert adopt(str(path), view, tmp_path / "home") == (stamp, folder)
+    (backup,) = join_places(list_folder(HERE, folder, view.now))
+    assert choose.chosen(view, backup, "masternode1").stamp == stamp
+    assert [stat.S_IMODE(file.stat().st_mode) for file in folder.iterdir()] == [0o600] * 3
+    return backup
+
+
+@pytest.mark.parametrize(
+    "named", ["volume", "volume/night", f"volume/night/{SNAPSHOT}", f"volume/night/{SECOND}", "n.tgz"]
+)
+def test_a_restore_takes_a_folder_a_file_or_an_archive(named: str, tmp_path: Path) -> None:
+    night = fill(tmp_path / "volume" / "night", PAIR)
+    pack(tmp_path / "n.tgz", PAIR)
+    backup = restorable(tmp_path / named, tmp_path)
+    assert (backup.stamp, backup.dirty) == (STAMP, False)
+    assert sorted(os.listdir(night)) == sorted(PAIR)
+
+
+@pytest.mark.parametrize("second", [SECOND, "static_kuberesources_1.tar.gz"])
+@pytest.mark.parametrize("named", ["left", "left/db", "left.tar"])
+def test_a_restore_takes_a_database_copy_as_possibly_dirty(second: str, named: str, tmp_path: Path) -> None:
+    fill(tmp_path / "left", files := {"db": COPY, second: packed()})
+    pack(tmp_path / "left.tar", files)
+    backup = restorable(tmp_path / named, tmp_path)
+    assert backup.dirty and backup.revision == 9
+
+
+def test_a_restore_compares_a_folder_with_its_manifest(tmp_path: Path) -> None:
+    folder = Path(placed(tmp_path, STAMP, "3.5.1").set.directory)
+    assert restorable(folder, tmp_path).stamp == STAMP
+    (folder / SNAPSHOT).write_bytes(REAL["3.4.23"])
+    with pytest.raises(NotAllowed) as refused:
+        restorable(folder, tmp_path)
+    assert refused.value.code is Refusal.BAD_BACKUP
+
+
+@pytest.mark.parametrize(
+    ("files", "code"),
+    [
+        ({"db": COPY}, Refusal.NO_BACKUP),
+        ({SECOND: packed()}, Refusal.NO_BACKUP),
+        ({**PAIR, SNAPSHOT: GOOD[:-32]}, Refusal.BAD_BACKUP),
+        ({**PAIR, SECOND: packed()[:-9]}, Refusal.BAD_BACKUP),
+        ({**PAIR, f"snapshot_{STAMP}.manifest.json": b"{"}, Refusal.BAD_BACKUP),
+        ({**PAIR, f"snapshot_{LATER}.db": GOOD}, Refusal.SEVERAL_BACKUPS),
+        (PAIR, Refusal.OTHER_CLUSTER),
+    ],
+)
+def test_a_refused_path_leaves_no_copy(files: dict[str, bytes], code: Refusal, tmp_path: Path) -> None:
+    view = healthy() if code is Refusal.OTHER_CLUSTER else own_view(tmp_path)
+    with pytest.raises(NotAllowed) as refused:
+        adopt(str(fill(tmp_path / "night", files)), view, tmp_path / "home")
+    assert refused.value.code is code
+    assert list(tmp_path.glob("home/*")) == []
