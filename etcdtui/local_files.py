@@ -297,23 +297,6 @@ def sha256_of(path: Path, cancelled: Cancel | None = None) -> str:
     return digest.hexdigest()
 
 
-def write_small(target: Path, content: bytes) -> None:
-    """Create a small file completely or not at all. An existing one with the same content is kept.
-
-    Raises NotAllowed if a different file exists.
-    """
-    if landed(target):
-        with faults(f"{target} cannot be read"):
-            if target.read_bytes() == content:
-                return
-        raise taken(target)
-    with Landing(target) as landing:
-        landing.take_up(0)
-        landing.write(content)
-        landing.sync()
-        landing.settle()
-
-
 def replace_small(target: Path, content: bytes) -> None:
     """Write a small file atomically over its previous version. Raises LocalFault.
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
-from datetime import UTC, datetime
 from typing import Any
 
 from etcdtui.openshift.api_objects import NAMESPACE, parse_conditions
@@ -39,11 +38,6 @@ def secret_path(name: str) -> str:
 
 
 # -- forced rollouts
-
-
-def reason_at(kind: str, now: float) -> str:
-    """A unique reason, for example ``recovery-2026-11-24T10:52:12.123456Z``. ``now``: epoch seconds."""
-    return f"{kind}-{datetime.fromtimestamp(now, UTC):%Y-%m-%dT%H:%M:%S.%fZ}"
 
 
 def redeployment(reason: str) -> dict[str, Any]:

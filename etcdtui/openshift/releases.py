@@ -1,28 +1,25 @@
 """Features of an OpenShift release, from ClusterVersion and the scripts on a host. Pure.
 
-Nothing is guessed: unknown features are None and explained in ``doubts``. Source: all release
-branches of the cluster-etcd-operator.
+Nothing is guessed: unknown features are None. Source: all release branches
+of the cluster-etcd-operator.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 
 from etcdtui.openshift.csrs import V1, V1BETA1
-from etcdtui.text import clean
 
 MARK = "Created by cluster-etcd-operator"
 
-BACKUP, RESTORE = "cluster-backup.sh", "cluster-restore.sh"
+RESTORE = "cluster-restore.sh"
 DISABLE, QUORUM_RESTORE = "disable-etcd.sh", "quorum-restore.sh"
 
 OLDEST = (4, 5)  # earlier releases are not supported
 GUARD_SINCE = (4, 10)
 V1_SINCE = (4, 6)
-GUARD_PODS_SINCE = (4, 12)
 OVN_PER_NODE_SINCE = (4, 14)
 
 
@@ -51,87 +48,31 @@ class Ovn(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class BackupScript:
-    """``asks_operators``: it refuses during rollouts, so it needs the API unless it is run with --force."""
-
-    asks_operators: bool
-    checks_snapshot: bool
-
-
-@dataclass(frozen=True, slots=True)
 class RestoreScript:
     """``containers``: those it waits for, in order. ``stops_all``: it stops all
     four static pods, not only etcd's."""
 
     way: RestoreScriptVariant
     stops_all: bool
-    checks_snapshot: bool
     bump: Bump
     containers: tuple[str, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class Release:
-    """Known features of a platform. None: unknown, with the reason in ``doubts``."""
+    """Known features of a platform; None or empty if its release is unknown."""
 
-    version: str = ""
-    release: tuple[int, int] | None = None
     guard: bool | None = None  # the operator's quorum guard must be disabled to replace a member
-    guard_pods: bool | None = None  # static pods etcd-guard-<node>; otherwise a Deployment etcd-quorum-guard
     secrets: bool | None = None  # three secrets of the node must be deleted to replace its member
     csrs: str = ""  # API path of certificate signing requests
-    backup: BackupScript | None = None
-    restore: RestoreScript | None = None
-    disables: bool | None = None  # whether disable-etcd.sh exists
-    restores_quorum: bool | None = None  # whether quorum-restore.sh exists
-    doubts: tuple[str, ...] = ()
 
 
-def recognise(version: str, scripts: Mapping[str, str] | None = None, host: str = "the host") -> Release:
-    """Features of a release.
-
-    ``version``: from ClusterVersion, empty if unknown. ``scripts``: scripts on ``host``
-    by name; None if they were not read.
-    """
-    doubts: list[str] = []
+def recognise(version: str) -> Release:
+    """Features of a release. ``version``: from ClusterVersion, empty if unknown."""
     release = _release(version)
-    if not version:
-        doubts.append("The release of the cluster is unknown: the API did not report it.")
-    elif release is None:
-        doubts.append(f"{clean(version)} is not a release of OpenShift.")
-    elif release < OLDEST:
-        doubts.append(f"OpenShift {clean(version)} is older than 4.5, the oldest supported release.")
-        release = None
-    backup = restore = None
-    disables = restores_quorum = None
-    if scripts is None:
-        doubts.append(f"The scripts on {host} have not been read.")
-    else:
-        if _known(BACKUP, scripts, host, doubts):
-            backup = parse_backup(scripts[BACKUP])
-        if _known(RESTORE, scripts, host, doubts):
-            restore = parse_restore(scripts[RESTORE])
-            if restore is None:
-                doubts.append(f"{RESTORE} on {host} is not one that this etcdtui knows.")
-        disables, restores_quorum = (_ours(scripts.get(name, "")) for name in (DISABLE, QUORUM_RESTORE))
-    if release and restore and not _fits(release, restore.way):
-        doubts.append(
-            f"The cluster is OpenShift {clean(version)}, but {RESTORE} on {host} is that of {restore.way}: "
-            "an update is running, or did not reach that host. The script decides what a restore does."
-        )
-    return Release(
-        version=version,
-        release=release,
-        guard=release >= GUARD_SINCE if release else None,
-        guard_pods=release >= GUARD_PODS_SINCE if release else None,
-        secrets=True if release else None,
-        csrs=(V1 if release >= V1_SINCE else V1BETA1) if release else "",
-        backup=backup,
-        restore=restore,
-        disables=disables,
-        restores_quorum=restores_quorum,
-        doubts=tuple(doubts),
-    )
+    if release is None or release < OLDEST:
+        return Release()
+    return Release(guard=release >= GUARD_SINCE, secrets=True, csrs=V1 if release >= V1_SINCE else V1BETA1)
 
 
 def ovn(version: str, way: RestoreScriptVariant) -> Ovn | None:
@@ -140,15 +81,6 @@ def ovn(version: str, way: RestoreScriptVariant) -> Ovn | None:
     if way is not RestoreScriptVariant.ETCD_FIRST:
         return None
     return Ovn.PER_NODE if release and release >= OVN_PER_NODE_SINCE else Ovn.BY_DOCUMENT
-
-
-def parse_backup(text: str) -> BackupScript:
-    """Derived from the script's commands."""
-    code = _code(text)
-    return BackupScript(
-        asks_operators="Progressing" in code and "--force" in code,
-        checks_snapshot=_checks(code),
-    )
 
 
 def parse_restore(text: str) -> RestoreScript | None:
@@ -173,39 +105,12 @@ def parse_restore(text: str) -> RestoreScript | None:
     bump = Bump.ON_REQUEST if "ETCD_ETCDCTL_RESTORE_ENABLE_BUMP" in code else Bump.NEVER
     if way is RestoreScriptVariant.ETCD_ONLY and bump is Bump.NEVER:
         bump = Bump.ALWAYS
-    return RestoreScript(way, stops_all, checks, bump, containers)
+    return RestoreScript(way, stops_all, bump, containers)
 
 
 def _release(version: str) -> tuple[int, int] | None:
     match = re.match(r"v?(\d{1,3})\.(\d{1,3})(?:[.\-+]|\Z)", version)
     return (int(match[1]), int(match[2])) if match else None
-
-
-def _fits(release: tuple[int, int], way: RestoreScriptVariant) -> bool:
-    match way:
-        case RestoreScriptVariant.ALL_UNCHECKED:
-            return release == (4, 5)
-        case RestoreScriptVariant.ALL_CHECKED:
-            return (4, 6) <= release <= (4, 10)
-        case RestoreScriptVariant.ETCD_FIRST:
-            return (4, 11) <= release <= (4, 17)
-        case RestoreScriptVariant.ETCD_ONLY:
-            return release >= (4, 18)
-
-
-def _known(name: str, scripts: Mapping[str, str], host: str, doubts: list[str]) -> bool:
-    text = scripts.get(name, "")
-    if not text.strip():
-        doubts.append(f"There is no {name} on {host}.")
-    elif not _ours(text):
-        doubts.append(f"{name} on {host} does not say “{MARK}”: it is not OpenShift's, and is not used.")
-    else:
-        return True
-    return False
-
-
-def _ours(text: str) -> bool:
-    return MARK in text
 
 
 def _code(text: str) -> str:

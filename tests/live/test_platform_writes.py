@@ -87,7 +87,7 @@ def test_a_rollout_from_its_reason_to_its_end(watch: Watched) -> None:
     path = OPERATORS["kubescheduler"]
     before = parse_rollout(api.get(path))
     assert before.done
-    reason = operators.reason_at("recovery", watch.cluster.now())
+    reason = f"recovery-{watch.cluster.now()}"
     api.patch(path, operators.redeployment(reason))
     assert operators.redeployment_reason(api.get(path)) == reason
     sentences: list[str] = []

@@ -52,12 +52,8 @@ def test_the_secrets_of_a_node() -> None:
     assert operators.secret_path("x") == "/api/v1/namespaces/openshift-etcd/secrets/x"
 
 
-def test_a_reason_is_never_given_twice() -> None:
-    first, second = (operators.reason_at("recovery", at) for at in (1764000000.0, 1764000000.00001))
-    assert first == "recovery-2025-11-24T16:00:00.000000Z"
-    assert first != second
-    patch = operators.redeployment(first)
-    assert operators.redeployment_reason(patch) == first
+def test_reason_of_a_redeployment_is_read_back() -> None:
+    assert operators.redeployment_reason(operators.redeployment("recovery-1")) == "recovery-1"
     assert operators.redeployment_reason({"spec": None}) == ""
 
 

@@ -31,7 +31,7 @@ OLDEST, NEWEST = (tree.script(ERAS[e], ERAS[e].scripts["cluster-restore.sh"]) fo
 
 def test_a_script_that_stops_all_pods_is_recognised_with_its_folders() -> None:
     found = recognise("masternode1", SCRIPT, TOOLS)
-    assert found.does.way is RestoreScriptVariant.ETCD_FIRST and found.does.checks_snapshot
+    assert found.does.way is RestoreScriptVariant.ETCD_FIRST
     assert found.stopped == "/home/core/assets/manifests-stopped" and found.kept == "/var/lib/etcd-backup"
     assert found.does.containers == (
         *("etcd", "etcdctl", "etcd-metrics", "etcd-readyz"),

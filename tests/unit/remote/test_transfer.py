@@ -13,7 +13,7 @@ from types import SimpleNamespace
 import pytest
 
 from etcdtui.errors import Cancelled, ConnectionRefused, Dropped, EtcdTuiError, SudoRefused, TimedOut
-from etcdtui.local_files import BLOCK, Landing, LocalFault, Meter, Moved, landed, own_folder, write_small
+from etcdtui.local_files import BLOCK, Landing, LocalFault, Meter, Moved, landed, own_folder
 from etcdtui.procedures.backup import verify_on_host as backup_proof
 from etcdtui.remote import download as transfer
 from etcdtui.remote.download import Source, fetch, host_digest
@@ -249,14 +249,6 @@ def test_a_link_in_the_way_is_not_followed(tmp_path):
     with pytest.raises(LocalFault, match=r"x\.part cannot be written"):
         Landing(tmp_path / "x")
     assert not (tmp_path / "elsewhere").exists()
-
-
-def test_small_files(tmp_path):
-    write_small(tmp_path / "m", b"1" * (BLOCK + 1))
-    write_small(tmp_path / "m", b"1" * (BLOCK + 1))
-    with pytest.raises(EtcdTuiError, match="another file"):
-        write_small(tmp_path / "m", b"2")
-    assert os.listdir(tmp_path) == ["m"]
 
 
 def test_folders_are_made_for_us_alone(tmp_path):
