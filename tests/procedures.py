@@ -33,7 +33,7 @@ from etcdtui.procedures.engine.procedure import (
     UserAnswer,
 )
 from etcdtui.procedures.journal.writer import Journal, Record
-from etcdtui.procedures.planning import PlanContext, PlanRequest
+from etcdtui.procedures.planning import PlanContext, PlanRequest, make_plan
 from etcdtui.procedures.states import Choice, GateKind, StepState
 from etcdtui.remote.jobs import Job, JobState
 from etcdtui.remote.runner import Completed, Runner, Stream
@@ -149,8 +149,8 @@ class FakeWorld:
 
 def plan_of(request: PlanRequest, world: FakeWorld, view: ClusterView | None = None) -> Procedure:
     """The plan of a cluster whose journal is empty."""
-    return request.plan(
-        PlanContext(cast(Cluster, world), view or world.shown, Journal(Path("/nowhere")), NOW)
+    return make_plan(
+        request, PlanContext(cast(Cluster, world), view or world.shown, Journal(Path("/nowhere")), NOW)
     )
 
 
@@ -355,8 +355,14 @@ def limit_patience(step: Step, seconds: float) -> Step:
     return replace(step, verify=step.verify and replace(step.verify, timeout=seconds))
 
 
+@dataclass(frozen=True)
+class Decision:
+    host: str = "masternode2"
+    second: str = ""
+
+
 def procedure(*steps: Step, id_: str = "test-1") -> Procedure:
-    return Procedure("test", id_, "prod", "A test", {"host": "masternode2"}, steps)
+    return Procedure("test", id_, "prod", "A test", Decision(), steps)
 
 
 CONFIRM = Gate(GateKind.CONFIRM, prompt="Do it?")

@@ -240,8 +240,9 @@ class Restoring:
             "restore-1",
             "prod",
             "Restore prod",
-            told.parameters(),
+            told,
             steps,
+            lockless=True,
             changed=in_short,
         )
 

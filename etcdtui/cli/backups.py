@@ -132,7 +132,7 @@ def backup(
                 say(f"etcdtui: a store fails: {problem}", sys.stderr)
             procedure = operations.plan(BackupRequest(host, stores, second_node))
             code = run_to_end(procedure, operations, yes=yes, as_json=as_json)
-            if second_node and not procedure.parameters.get("second"):
+            if second_node and not procedure.decided.second:
                 code = max(code, SHORT)  # no other node could take the copy
         except NotAllowed as refusal:
             print_refusal(refusal, as_json)

@@ -28,7 +28,7 @@ from etcdtui.procedures.engine.procedure import (
     StepChanged,
     UserAnswer,
 )
-from etcdtui.procedures.journal.reader import HALVES
+from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Choice, GateKind, StepState
 from etcdtui.terminal_output import Ticker, say
 from etcdtui.text import age, clean, size
@@ -130,7 +130,7 @@ class Console:
     @property
     def _followed(self) -> bool:
         """Whether no question is answered here."""
-        return self.procedure.kind in HALVES
+        return get_kind(self.procedure.kind).attended
 
     def _answer(self, asked: StepChanged) -> UserAnswer:
         choices = asked.choices
@@ -189,6 +189,8 @@ class Console:
                     facts["asked"] = "; ".join(f"{label}: {words}" for label, words in event.gate.facts)
             case Finished():
                 facts = {"ending": event.ending.value, "sentence": event.sentence}
+                if event.code:
+                    facts["code"] = event.code
                 if event.left:
                     facts["left"] = event.left
                 if event.next_steps:

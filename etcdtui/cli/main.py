@@ -17,7 +17,6 @@ from etcdtui import __version__
 from etcdtui.cli import dashboard
 from etcdtui.cli.options import BROKEN, COULD_NOT, USAGE, Commands, Parser, shared
 from etcdtui.errors import ConfigError, EtcdTuiError
-from etcdtui.procedures.kinds import KINDS
 from etcdtui.terminal_output import fitted, say, silence
 from etcdtui.text import clean
 
@@ -31,7 +30,8 @@ COMMANDS: Mapping[str, tuple[str, str]] = {
     "maintenance": ("maintenance", "may this node go down now?"),
     "fetch": ("fetch", "bring a backup back from a store"),
     "rehearse": ("rehearse", "restore a backup into a throw-away etcd, and compare"),
-    **{kind.command: ("procedure", kind.purpose) for kind in KINDS.values() if kind.command},
+    "defrag": ("procedure", "defragment the members, one after another"),
+    "fix": ("procedure", "repair a member in place"),
     "restore": ("restore", "is a restore needed, and how: the plan"),
     "resume": ("resume", "continue what was interrupted"),
     "journal": ("journal", "what was done, when, by whom"),

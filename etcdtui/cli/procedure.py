@@ -1,4 +1,4 @@
-"""Commands that plan a procedure and run it with ``--yes``. ``procedures/kinds.py`` names them."""
+"""Commands that plan a procedure and run it with ``--yes``."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ import argparse
 import json
 import sys
 from collections.abc import Callable
-from functools import partial
 from typing import TYPE_CHECKING
 
 from etcdtui.cli.cluster import cluster_config
@@ -14,7 +13,6 @@ from etcdtui.cli.options import Commands, Shared
 from etcdtui.cli.plan_text import show
 from etcdtui.cli.session import GOOD, NONE, SHORT, member_called, opened, print_refusal, run_to_end
 from etcdtui.errors import NotAllowed, NothingToDo
-from etcdtui.procedures.kinds import KINDS
 from etcdtui.terminal_output import say
 from etcdtui.text import clean
 
@@ -25,34 +23,40 @@ if TYPE_CHECKING:
 
 
 def register(commands: Commands, shared: Shared) -> None:
-    """``etcdtui defrag``, ``etcdtui fix`` and others."""
-    for name, kind in KINDS.items():
-        if not kind.command:
-            continue
-        purpose = kind.purpose[:1].upper() + kind.purpose[1:]
+    """``etcdtui defrag`` and ``etcdtui fix``."""
+
+    def add(name: str, purpose: str, run: Callable[[argparse.Namespace], int]) -> argparse.ArgumentParser:
         command = commands.add_parser(
-            kind.command,
+            name,
             parents=[shared.where, shared.events],
             description=f"{purpose}. Shows the plan; begins with --yes only.",
             codes="0 done, nothing to do, or shown with --dry-run, 1 done, but a step was skipped, or --yes "
             "was not given, 2 not done",
         )
-        if kind.of_member:
-            command.add_argument("node", metavar="NODE")
         command.add_argument(
             "--dry-run", action="store_true", help="show the plan and its commands; run nothing"
         )
         command.add_argument("--yes", action="store_true", help="confirm all that loses nothing")
-        command.set_defaults(run=partial(_run, name))
+        command.set_defaults(run=run)
+        return command
+
+    add("defrag", "Defragment the members, one after another", _defragment)
+    add("fix", "Repair a member in place", _fix).add_argument("node", metavar="NODE")
 
 
-def _run(kind: str, options: argparse.Namespace) -> int:
-    from etcdtui.procedures.registry import request_of
+def _defragment(options: argparse.Namespace) -> int:
+    from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
 
-    def request(view: ClusterView) -> PlanRequest:
-        member = (member_called(view, options.node).id,) if KINDS[kind].of_member else ()
-        return request_of(kind, *member)
+    return _run(options, lambda view: DefragmentRequest())
 
+
+def _fix(options: argparse.Namespace) -> int:
+    from etcdtui.procedures.repair.member_plan import RepairRequest
+
+    return _run(options, lambda view: RepairRequest(member_called(view, options.node).id))
+
+
+def _run(options: argparse.Namespace, request: Callable[[ClusterView], PlanRequest]) -> int:
     config = cluster_config(options)
     return run(config, request, dry_run=options.dry_run, yes=options.yes, as_json=options.json)
 

@@ -80,7 +80,6 @@ def dry_run(
     from etcdtui.cli.session import opened
     from etcdtui.model.advice.restore import advise
     from etcdtui.procedures.backup.adopt import adopt
-    from etcdtui.procedures.restore import text as restore_text
     from etcdtui.procedures.restore.plan import RestoreRequest
     from etcdtui.procedures.restore.quorum_plan import QuorumRequest
     from etcdtui.stores.search import STAMP
@@ -111,7 +110,7 @@ def dry_run(
             print(json.dumps(_as_json(advice, made), indent=2))
         else:
             _print(advice, made, steps=steps)
-        return ACCEPT if restore_text.decided_of(made).accept else STANDS
+        return ACCEPT if made.decided.accept else STANDS
 
 
 def _print(advice: Advice, made: Procedure, *, steps: bool) -> None:
@@ -163,9 +162,9 @@ def _advice_json(advice: Advice) -> dict[str, Any]:
 
 
 def _as_json(advice: Advice, made: Procedure) -> dict[str, Any]:
-    from etcdtui.procedures.restore.text import decided_of
+    from etcdtui.procedures.restore.decision import RestoreDecision
 
-    decided = decided_of(made)
+    decided = made.decided
     steps = [
         {
             "key": step.key,
@@ -182,7 +181,7 @@ def _as_json(advice: Advice, made: Procedure) -> dict[str, Any]:
     ]
     plan = {
         "title": made.title,
-        "backup": made.parameters.get("backup"),
+        "backup": decided.backup.stamp if isinstance(decided, RestoreDecision) else None,
         "host": decided.recovery.host,
         "reasons": list(made.reasons),
         "accept": [{"key": a.key, "sentence": a.sentence, "phrase": a.phrase} for a in decided.accept],

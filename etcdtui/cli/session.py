@@ -119,7 +119,11 @@ def run_to_end(procedure: Procedure, operations: Operations, *, yes: bool, as_js
 def print_refusal(refusal: NotAllowed, as_json: bool) -> None:
     """Print a refusal, as an event in JSON mode."""
     if as_json:
-        print(json.dumps({"event": "refused", "sentence": refusal.message, "hint": refusal.hint}))
+        print(
+            json.dumps(
+                {"event": "refused", "sentence": refusal.message, "hint": refusal.hint, "code": refusal.code}
+            )
+        )
     else:
         print(fitted(f"refused   {clean(str(refusal), 4000)}"))
 

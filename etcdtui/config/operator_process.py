@@ -18,7 +18,7 @@ class Who:
     user: str
     host: str
     pid: int
-    started: str
+    started: str = ""
 
     def __str__(self) -> str:
         return f"{self.user}@{self.host}"

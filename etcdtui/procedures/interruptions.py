@@ -17,6 +17,7 @@ from etcdtui.procedures.engine.procedure import HostCommand, HostJob, Procedure,
 from etcdtui.procedures.engine.unfinished_jobs import known_living, unended
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.kinds import refuse_read_only
 from etcdtui.procedures.states import StepState
 from etcdtui.remote import jobs
 from etcdtui.text import age, clean
@@ -79,15 +80,10 @@ class Interruptions:
 
     def resume(self, interruption: Interruption) -> Procedure:
         """The procedure to run again. Raises NotAllowed."""
-        run = self._journal.read(interruption.id)
-        if self._cluster.read_only:
-            at = f" at “{clean(run.last_step.title)}”" if run.last_step else ""
-            raise NotAllowed(
-                f"{self._cluster.name} is opened read-only: nothing is resumed. “{clean(run.title)}” would "
-                f"go on{at}.",
-                "Open it without --read-only, and without read_only in the configuration, to do that.",
-            )
-        return registry.resume(run)
+        procedure = registry.resume(self._journal.read(interruption.id))
+        if self._cluster.read_only and procedure.writes:
+            raise refuse_read_only(self._cluster.name)
+        return procedure
 
     def settled(self, interruption: Interruption) -> Sequence[StepChanged]:
         """The steps that were done or skipped before the interruption. Raises JournalError."""
@@ -104,10 +100,7 @@ class Interruptions:
         run = self._journal.read(interruption.id)
         if _locked(run):  # released, it would let another procedure in beside the command
             if self._cluster.read_only:
-                raise NotAllowed(
-                    f"{self._cluster.name} is opened read-only: the lock of this run cannot be released.",
-                    "Open it without --read-only, and without read_only in the configuration, to do that.",
-                )
+                raise refuse_read_only(self._cluster.name)
             running = known_living(self._cluster.runner, unended(run.entries))
             if running:
                 raise NotAllowed(running, "Resume the run, to see how it ends or to stop it.")

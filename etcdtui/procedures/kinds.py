@@ -1,49 +1,57 @@
-"""The kinds of procedures: what plans each of them, and its command on the command line.
-
-Data alone, because the command line reads it at every start.
-"""
+"""The kinds of procedures, and the rules that the engine applies to each. Every start reads this."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from etcdtui.errors import NotAllowed
+from etcdtui.refusals import Refusal
+
 
 @dataclass(frozen=True, slots=True)
 class Kind:
-    """``request``: its planning module below ``procedures``, and the class of its request there.
+    """``module``, below ``procedures``, has ``build``, which makes the plan from its decision."""
 
-    With a ``command`` it also runs without the screen, as ``etcdtui COMMAND``; ``purpose`` is its line in the
-    help. ``of_member``: the request takes the ID of a member, and the command the name of its node.
-    """
-
-    request: str
-    command: str = ""
-    purpose: str = ""
-    of_member: bool = False
+    module: str
+    writes: bool = True  # it changes the cluster, its hosts or its stores
+    locks: bool = True  # no other run may change the cluster meanwhile
+    attended: bool = (
+        False  # a failure leaves the cluster half changed: it keeps its lock, and a person decides
+    )
 
 
 KINDS: Mapping[str, Kind] = {
-    "backup": Kind("backup.plan:BackupRequest"),
-    "bring": Kind("backup.download_plan:DownloadRequest"),
-    "debt": Kind("replace.guard_debt:GuardRequest"),
-    "defragment": Kind(
-        "repair.defragment_plan:DefragmentRequest", "defrag", "defragment the members, one after another"
-    ),
-    "fetch": Kind("backup.fetch_plan:FetchRequest"),
-    "leadership": Kind("member.leadership:LeadershipRequest"),
-    "leftovers": Kind("leftover_data:LeftoversRequest"),
-    "maintenance": Kind("member.maintenance:MaintenanceRequest"),
-    "nospace": Kind("repair.nospace_plan:NospaceRequest"),
-    "prune": Kind("backup.prune_plan:PruneRequest"),
-    "quorum-restore": Kind("restore.quorum_plan:QuorumRequest"),
-    "repair": Kind("repair.member_plan:RepairRequest", "fix", "repair a member in place", of_member=True),
-    "replace": Kind("replace.plan:ReplaceRequest"),
-    "requests": Kind("node_csrs.plan:CsrRequest"),
-    "restore": Kind("restore.plan:RestoreRequest"),
-    "restore-undone": Kind("restore.undo_plan:UndoRequest"),
-    "upload": Kind("backup.upload_plan:UploadRequest"),
+    "backup": Kind("backup.plan", locks=False),
+    "bring": Kind("backup.download_plan", locks=False),
+    "debt": Kind("replace.guard_debt"),
+    "defragment": Kind("repair.defragment_plan"),
+    "fetch": Kind("backup.fetch_plan", writes=False, locks=False),
+    "leadership": Kind("member.leadership", locks=False),
+    "leftovers": Kind("leftover_data"),
+    "maintenance": Kind("member.maintenance", writes=False, locks=False),
+    "nospace": Kind("repair.nospace_plan"),
+    "prune": Kind("backup.prune_plan", locks=False),
+    "quorum-restore": Kind("restore.quorum_plan", attended=True),
+    "repair": Kind("repair.member_plan"),
+    "replace": Kind("replace.plan", attended=True),
+    "requests": Kind("node_csrs.plan", locks=False),
+    "restore": Kind("restore.plan", attended=True),
+    "restore-undone": Kind("restore.undo_plan", attended=True),
+    "upload": Kind("backup.upload_plan", locks=False),
 }
-"""Backups, restores and others have commands of their own, in ``cli/``: they take more options."""
 
 RESTORES = ("restore", "quorum-restore")
+
+
+def get_kind(name: str) -> Kind:
+    """The journal may hold kinds of a newer version, which are listed but never resumed."""
+    return KINDS.get(name, Kind("", locks=False))
+
+
+def refuse_read_only(cluster: str) -> NotAllowed:
+    return NotAllowed(
+        f"{cluster} is opened read-only: nothing is changed.",
+        "Open it without --read-only, and without read_only in clusters.toml.",
+        code=Refusal.READ_ONLY,
+    )

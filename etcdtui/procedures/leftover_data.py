@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import json
 import shlex
-from collections.abc import Callable, Mapping
-from dataclasses import asdict, dataclass
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import ClassVar
 
 from etcdtui.errors import NotAllowed, NothingToDo
 from etcdtui.model.cluster.quorum import CheckResult
@@ -56,8 +56,15 @@ def _called(name: str) -> str:
 
 
 @dataclass(frozen=True, slots=True)
+class LeftoversDecision:
+    hosts: tuple[Leftovers, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class LeftoversRequest:
     """Move old data out of etcd's folder."""
+
+    kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
         made = plan(context.view, context.cluster.layout_of, procedure_id=context.new_id(KIND))
@@ -66,10 +73,6 @@ class LeftoversRequest:
 
 def plan(view: ClusterView, layout_of: Callable[[str], Layout], *, procedure_id: str) -> Procedure:
     """For every host with such data. Raises NotAllowed if there is none, or none that can be renamed."""
-    if view.read_only:
-        raise NotAllowed(
-            f"{view.name} is opened read-only: nothing is moved.", "Open it without --read-only."
-        )
     facts_by_host = {host.name: host.facts.value for host in view.hosts if host.facts.value is not None}
     having = {name: facts for name, facts in facts_by_host.items() if facts.leftovers}
     if not having:
@@ -83,34 +86,15 @@ def plan(view: ClusterView, layout_of: Callable[[str], Layout], *, procedure_id:
     mounted = [stays_within(name, layout_of(name)) for name, facts in having.items() if facts.data_mounted]
     if not decided:
         raise NotAllowed(" ".join(mounted), "Delete on the host what you no longer need of it.")
-    return _procedure(procedure_id, view.name, decided, tuple(mounted))
+    return build(procedure_id, view.name, LeftoversDecision(decided), tuple(mounted))
 
 
-def rebuild(kind: str, procedure_id: str, cluster: str, parameters: Mapping[str, str]) -> Procedure:
-    """Rebuild the procedure from its record. Raises KeyError and ValueError."""
-    if kind != KIND:
-        raise ValueError(f"{kind!r} moves no old data")
-    try:
-        decided = tuple(
-            Leftovers(
-                one["host"],
-                Layout(**(one["layout"] | {"sudo": tuple(one["layout"]["sudo"])})),
-                tuple(one["names"]),
-            )
-            for one in json.loads(parameters["decided"])
-        )
-    except (TypeError, AttributeError) as exc:
-        raise ValueError(f"what was decided cannot be read: {exc}") from exc
-    return _procedure(procedure_id, cluster, decided, ())
-
-
-def _procedure(
-    procedure_id: str, cluster: str, decided: tuple[Leftovers, ...], reasons: tuple[str, ...]
+def build(
+    procedure_id: str, cluster: str, decided: LeftoversDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    parameters = {"decided": json.dumps([asdict(one) for one in decided])}
-    title = f"Move old data out of etcd's folder on {listed([one.host for one in decided])}"
-    steps = tuple(map(_step, decided))
-    return Procedure(KIND, procedure_id, cluster, title, parameters, steps, reasons, locks=True)
+    title = f"Move old data out of etcd's folder on {listed([one.host for one in decided.hosts])}"
+    steps = tuple(map(_step, decided.hosts))
+    return Procedure(KIND, procedure_id, cluster, title, decided, steps, reasons)
 
 
 def _step(decided: Leftovers) -> Step:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, ClassVar, Protocol
 
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.engine.run_ids import named
+from etcdtui.procedures.kinds import get_kind, refuse_read_only
 
 if TYPE_CHECKING:
     from etcdtui.monitoring import Cluster
@@ -37,6 +38,15 @@ class PlanContext:
 class PlanRequest(Protocol):
     """The arguments of one kind of procedure."""
 
+    kind: ClassVar[str]
+
     def plan(self, context: PlanContext, /) -> Procedure:
         """Make the plan. May query the cluster, which takes some seconds, but changes nothing there. Raises
         NotAllowed."""
+
+
+def make_plan(request: PlanRequest, context: PlanContext) -> Procedure:
+    """The plan of a request that its kind's rules allow. Raises NotAllowed."""
+    if context.view.read_only and get_kind(request.kind).writes:
+        raise refuse_read_only(context.view.name)
+    return request.plan(context)

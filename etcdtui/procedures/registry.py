@@ -1,68 +1,81 @@
-"""Makes the request of a kind of procedure, and rebuilds an interrupted procedure from its record."""
+"""Rebuilds a procedure from its record."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from dataclasses import replace
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
 from importlib import import_module
-from typing import Any
+from typing import Any, get_type_hints
 
-from etcdtui.errors import NotAllowed
-from etcdtui.procedures.engine import debug_pods
-from etcdtui.procedures.engine.procedure import Procedure
-from etcdtui.procedures.journal.reader import RunRecord
+import msgspec
+
+from etcdtui.errors import ConfigError, NotAllowed
+from etcdtui.procedures.engine.debug_pods import add_debug_pods
+from etcdtui.procedures.engine.procedure import Procedure, Step
+from etcdtui.procedures.journal.migration import migrate_parameters
+from etcdtui.procedures.journal.reader import SCHEMA, PlannedStep, RunRecord
 from etcdtui.procedures.kinds import KINDS
-from etcdtui.procedures.planning import PlanRequest
+from etcdtui.refusals import Refusal
 
-Rebuild = Callable[[str, str, str, Mapping[str, str]], Procedure]
-"""kind, id, cluster, parameters -> the rebuilt procedure."""
-
-DAMAGED = (AttributeError, KeyError, TypeError, ValueError)
-"""Errors of rebuilding a plan from a damaged record."""
+_DAMAGED = (AttributeError, LookupError, TypeError, ValueError, ConfigError, msgspec.ValidationError)
+_ELSEWHERE = "Resume it with the etcdtui that began it, or abandon it."
 
 
-def request_of(kind: str, *arguments: object) -> PlanRequest:
-    """The request of a kind, with its arguments."""
-    module, _, name = KINDS[kind].request.partition(":")
-    request: Callable[..., PlanRequest] = getattr(_imported(module), name)
-    return request(*arguments)
+@dataclass(frozen=True, slots=True)
+class _Common:
+    """What the parameters of every kind hold beside its decision."""
+
+    debug_pods: dict[str, str] = field(default_factory=dict)
 
 
-def rebuild_of(kind: str) -> Rebuild | None:
-    """The rebuild function of a kind; None for an unknown one."""
-    if kind not in KINDS:
-        return None
-    rebuild: Rebuild = _imported(KINDS[kind].request.partition(":")[0]).rebuild
-    return rebuild
-
-
-def _imported(module: str) -> Any:
-    return import_module(f"{__package__}.{module}")
-
-
-def resume(run: RunRecord, registry: Mapping[str, Rebuild] | None = None) -> Procedure:
-    """The procedure of an interrupted run, exactly as planned. Raises NotAllowed if that is impossible."""
-    rebuild = rebuild_of(run.kind) if registry is None else registry.get(run.kind)
-    if rebuild is None:
-        raise NotAllowed(
-            f"The interrupted procedure {run.title!r} is of the kind {run.kind!r}, which this etcdtui does "
-            "not know.",
-            f"It was begun with etcdtui {run.version}: use that one, or abandon it.",
-        )
+def rebuild(run: RunRecord) -> Procedure:
+    """The procedure that this version makes of the run's decision. Raises NotAllowed."""
+    if run.kind not in KINDS or run.schema > SCHEMA:
+        message = f"“{run.title}” was begun by a newer etcdtui, version {run.version}."
+        raise NotAllowed(message, _ELSEWHERE, code=Refusal.UNREADABLE_RECORD)
+    build: Callable[[str, str, Any], Procedure] = import_module(
+        f"{__package__}.{KINDS[run.kind].module}"
+    ).build
     try:
-        made = rebuild(run.kind, run.id, run.cluster, run.parameters)
-        procedure = debug_pods.rebuilt(made, run.parameters.get(debug_pods.PARAMETER, ""))
-    except DAMAGED as exc:
-        raise NotAllowed(
-            f"The record of {run.title!r} does not hold all that is needed to go on: {exc}.",
-            "Abandon it, and look at the hosts yourself.",
-        ) from exc
-    planned = [(s.key, s.host, s.argv) for s in run.steps]
-    keys = {key for key, _, _ in planned}
-    steps = tuple(s for s in procedure.steps if s.key in keys or not s.added_later)
-    if planned != [(s.key, s.host, s.argv) for s in steps]:
-        raise NotAllowed(
-            f"{run.title!r} was planned by etcdtui {run.version} with other steps than this version has.",
-            f"Go on with etcdtui {run.version}, or abandon it.",
+        stored = run.parameters if run.schema == SCHEMA else migrate_parameters(run.kind, run.parameters)
+        decided = msgspec.convert(stored, get_type_hints(build)["decided"])
+        return add_debug_pods(
+            build(run.id, run.cluster, decided), msgspec.convert(stored, _Common).debug_pods
         )
+    except _DAMAGED as exc:
+        raise NotAllowed(
+            f"The record of “{run.title}” is damaged: {exc}.",
+            f"Abandon it, and check on the hosts what it ran: etcdtui journal {run.id}",
+            code=Refusal.UNREADABLE_RECORD,
+        ) from exc
+
+
+def read_decision(run: RunRecord) -> Any:
+    """The run's decision, of the type that its kind builds from; None if it cannot be read."""
+    try:
+        return rebuild(run).decided
+    except NotAllowed:
+        return None
+
+
+def resume(run: RunRecord) -> Procedure:
+    """The procedure of an interrupted run, with the steps that were planned. Raises NotAllowed."""
+    procedure = rebuild(run)
+    keys = {step.key for step in run.steps}
+    steps = tuple(step for step in procedure.steps if step.key in keys or not step.added_later)
+    if _outline(steps) != _outline(run.steps):
+        message = f"“{run.title}” was planned by etcdtui {run.version} with other steps than this one has."
+        raise NotAllowed(message, _ELSEWHERE, code=Refusal.UNREADABLE_RECORD)
     return replace(procedure, steps=steps)
+
+
+def _outline(steps: Sequence[Step | PlannedStep]) -> list[tuple[str, ...]]:
+    """Keys, hosts and commands, without the text of scripts: that may be corrected between versions.
+
+    A script is known by the name after it (its ``$0``), which must change when its arguments or effects do.
+    """
+    return [(step.key, step.host, *_strip_script(step.argv)) for step in steps]
+
+
+def _strip_script(argv: tuple[str, ...]) -> list[str]:
+    return [word for at, word in enumerate(argv) if argv[max(0, at - 2) : at] != ("sh", "-c")]

@@ -41,14 +41,14 @@ class Operations(RestoreOperations):
 
     def plan(self, request: PlanRequest, view: ClusterView | None = None) -> Procedure:
         """Make a plan for ``view`` (default: the present one). Raises NotAllowed."""
-        from etcdtui.procedures.planning import PlanContext
+        from etcdtui.procedures.planning import PlanContext, make_plan
 
         cluster = self._cluster
         view = view or cluster.view()
         left = view.started + FIRST_LOOK - view.now
         if left > 0 and not settled(view):
             view = cluster.wait(settled, left)
-        return request.plan(PlanContext(cluster, view, self._journal, cluster.now()))
+        return make_plan(request, PlanContext(cluster, view, self._journal, cluster.now()))
 
     def debts(self) -> Sequence[GuardReminder]:
         """Reminders of a quorum guard that earlier runs left off, newest first."""

@@ -88,19 +88,19 @@ def following(event: Event) -> bool:
 
 
 def sets(watch: Watched, procedure: Procedure) -> list[BackupSet]:
-    layout = watch.cluster.layout_of(procedure.parameters["host"])
-    names = [path.name for path in Path(procedure.parameters["folder"]).glob("*")]
+    layout = watch.cluster.layout_of(procedure.decided.host)
+    names = [path.name for path in Path(procedure.decided.folder).glob("*")]
     files = [name for name in names if not name.endswith(SUFFIX)]
-    assert str(Path(layout.root)) in procedure.parameters["folder"]
+    assert str(Path(layout.root)) in procedure.decided.folder
     view = watch.cluster.look_again(GIVE_UP)
-    found = [s for s in view.backups if s.host == procedure.parameters["host"]]
+    found = [s for s in view.backups if s.host == procedure.decided.host]
     assert sum(len(s.files) for s in found) == len(files)
     return found
 
 
 def leftovers(procedure: Procedure) -> list[Path]:
     """Records of jobs on the host, whose files are this machine's."""
-    return list(Path(procedure.parameters["jobs"]).glob("*"))
+    return list(Path(procedure.decided.layout.at(procedure.decided.layout.jobs)).glob("*"))
 
 
 def test_a_backup(cluster: Watched, tmp_path: Path) -> None:
@@ -111,7 +111,7 @@ def test_a_backup(cluster: Watched, tmp_path: Path) -> None:
     take = Run(cluster, made, journal)
     finished = take()
     assert finished.ending is Ending.DONE, finished.sentence
-    assert f"is verified and stored on {made.parameters['host']}, here and in “outside”" in finished.sentence
+    assert f"is verified and stored on {made.decided.host}, here and in “outside”" in finished.sentence
     assert "One member can go down now" in finished.sentence
     found = sets(cluster, made)
     assert len(found) == before + 1 and found[0].complete
@@ -123,7 +123,7 @@ def test_a_backup(cluster: Watched, tmp_path: Path) -> None:
 @pytest.mark.long
 def test_a_dropped_connection(cluster: Watched, tmp_path: Path) -> None:
     made = plan(cluster)
-    host = made.parameters["host"]
+    host = made.decided.host
     before = len(sets(cluster, made))
     take = Run(cluster, made, Journal(tmp_path / "journal"))
     take.when.append((running, lambda: cluster.lab.do("freeze", host)))
@@ -145,7 +145,7 @@ def test_a_dropped_connection(cluster: Watched, tmp_path: Path) -> None:
 @pytest.mark.long
 def test_cancelled(cluster: Watched, tmp_path: Path) -> None:
     made = plan(cluster)
-    host = made.parameters["host"]
+    host = made.decided.host
     before = len(sets(cluster, made))
     take = Run(cluster, made, Journal(tmp_path / "journal"))
     take.when.append((running, lambda: cluster.lab.do("freeze", host)))
@@ -164,7 +164,7 @@ def test_cancelled(cluster: Watched, tmp_path: Path) -> None:
     else:
         assert not after[0].complete
         assert all(file.name in finished.sentence for file in after[0].files)
-    script = ("pgrep", "-f", f"[s]napshot save {made.parameters['folder']}")
+    script = ("pgrep", "-f", f"[s]napshot save {made.decided.folder}")
     assert cluster.cluster.runner(host).run(script, timeout=GIVE_UP).status == 1
 
 
@@ -172,11 +172,11 @@ def test_cancelled(cluster: Watched, tmp_path: Path) -> None:
 def test_a_member_that_went_down_after_the_plan(cluster: Watched, tmp_path: Path) -> None:
     made = plan(cluster)
     before = len(sets(cluster, made))
-    cluster.lab.do("stop", made.parameters["host"])
-    cluster.until(lambda seen: not seen.member(made.parameters["host"]).well)
+    cluster.lab.do("stop", made.decided.host)
+    cluster.until(lambda seen: not seen.member(made.decided.host).well)
     finished = Run(cluster, made, Journal(tmp_path / "journal"))()
     assert finished.ending is Ending.REFUSED
-    assert made.parameters["host"] in finished.sentence and "is unhealthy" in finished.sentence
+    assert made.decided.host in finished.sentence and "is unhealthy" in finished.sentence
     assert len(sets(cluster, made)) == before
 
 
@@ -238,7 +238,7 @@ print(engine.run(), flush=True)
 
 @pytest.mark.long
 def test_killed_in_the_middle_and_resumed(cluster: Watched, tmp_path: Path) -> None:
-    host = plan(cluster).parameters["host"]
+    host = plan(cluster).decided.host
     name = f"backup-live-{secrets.token_hex(4)}"
     words = [str(cluster.lab.directory), str(tmp_path), name, host]
     child = subprocess.Popen(

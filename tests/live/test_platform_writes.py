@@ -116,7 +116,9 @@ def test_the_release_is_recognised_by_what_lies_on_a_host(watch: Watched) -> Non
 
 def locking(watch: Watched, id_: str) -> Procedure:
     step = command_step(host=NODE, argv=("true",))
-    return replace(plain(step, id_=id_), cluster=watch.cluster.name, title="Replace masternode2", locks=True)
+    return replace(
+        plain(step, id_=id_), cluster=watch.cluster.name, title="Replace masternode2", kind="repair"
+    )
 
 
 def test_a_lock_over_ssh_is_seen_and_refuses_the_second(watch: Watched, tmp_path: Path) -> None:

@@ -11,7 +11,6 @@ from etcdtui.config import clusters as config
 from etcdtui.model.cluster.health import Level
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, StepState
 from tests.live.guiding import GONE, Guided, keys_of, plan_of, whole
@@ -53,7 +52,7 @@ def _walk(watch: Watched, state: Path) -> None:
     made = plan_of(watch, operations, target)
     keys = [step.key for step in made.steps]
     assert keys[keys.index("remove") :] == ["remove", "add", "start", "promote", "whole", "hash", "report"]
-    decided = ReplaceDecision.of(made.parameters)
+    decided = made.decided.members[0]
 
     def put_back() -> None:
         """As the step says: with the list as it is now, and as one that joins."""

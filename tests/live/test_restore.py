@@ -149,7 +149,7 @@ def test_what_the_backup_had_is_back_and_what_came_later_is_gone(cluster: Watche
     run = Typing(cluster, made, Journal(tmp_path / "journal"))
     finished = run.run()
     assert finished.ending is Ending.DONE, (finished.sentence, run.stuck, run.events[-3:])
-    decided = restore.decided_of(made)
+    decided = made.decided
     assert decided.phrase in run.typed and "lab" in run.typed and "take lab back" in run.typed
     assert "keys of the backup" in run.sentence("etcd") and "as they were" in run.sentence("keys")
     assert "its checksum is right" in run.sentence("fresh")
@@ -211,7 +211,7 @@ def test_a_script_that_fails_late_is_gone_on_with(cluster: Watched, tmp_path: Pa
     on_etcd(cluster, "put", "/wanted/too-late", "2")
     before = keys(cluster)
     made = planned(cluster)
-    host = restore.decided_of(made).recovery.host
+    host = made.decided.recovery.host
     cluster.lab.do("fail-restore", host)
     try:
         run = Typing(cluster, made, Journal(tmp_path / "journal"), onward=True)
@@ -295,7 +295,7 @@ def two_masters_off(cluster: Watched, tmp_path: Path) -> None:
     cluster.until(lambda s: s.health.level is Level.NO_QUORUM)
     cluster.until(lambda s: sum(h.link.problem is not None for h in s.view.hosts) == 2)
     made = planned(cluster)
-    decided = restore.decided_of(made)
+    decided = made.decided
     assert decided.recovery.host == "masternode1" and len(decided.off) == 2 and not decided.reached
     run = Typing(cluster, made, Journal(tmp_path / "journal"))
     finished = run.run()

@@ -11,8 +11,6 @@ from etcdtui.model.advice.restore import AlternativeKind, advise
 from etcdtui.model.cluster.health import Level
 from etcdtui.procedures.engine.procedure import StepChanged
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.restore import plan as restore
-from etcdtui.procedures.restore import quorum_plan as restore_quorum
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.service import Operations
@@ -120,7 +118,7 @@ def there_and_back(watch: Watched, state: Path, watching: Reflector) -> Typing:
     run = Typing(watch, made, Journal(state / "journal"))
     finished = run.run()
     assert finished.ending is Ending.DONE, (finished.sentence, run.stuck, run.events[-3:])
-    assert restore.decided_of(made).phrase in run.typed
+    assert made.decided.phrase in run.typed
     watch.until(lambda s: s.health.level is Level.HEALTHY and len(s.health.members) == 3)
     assert keys(watch) == before
     return run
@@ -150,7 +148,7 @@ def survivor_goes_on(watch: Watched, state: Path) -> None:
     told = advise(seen.view, seen.survivors, (), seen.quorum_hosts)
     assert any(way.kind is AlternativeKind.QUORUM for way in told.ways)
     made = operations.plan(QuorumRequest(seen))
-    decided = restore_quorum.QuorumDecision.of(made.parameters)
+    decided = made.decided
     assert decided.recovery.host in ("masternode2", "masternode3") and decided.accept == ()
     run = Typing(watch, made, Journal(state / "journal"))
     finished = run.run()

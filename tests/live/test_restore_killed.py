@@ -18,7 +18,6 @@ from etcdtui.model.cluster.health import Level
 from etcdtui.procedures.engine.procedure import Event, Procedure, StepChanged, UserAnswer
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.restore import plan as restore
 from etcdtui.procedures.states import Choice, Ending, StepState
 from tests.live.labs import Lab
 from tests.live.test_restore import Typing, backed_up, keys, on_etcd, planned
@@ -191,7 +190,7 @@ def test_ssh_dropped_at_every_step_and_frozen_for_a_minute_under_the_script(
 ) -> None:
     before = prepared(cluster, tmp_path)
     made = planned(cluster)
-    recovery = restore.decided_of(made).recovery.host
+    recovery = made.decided.recovery.host
     mending: list[threading.Thread] = []
 
     def hurt(step: str) -> None:

@@ -83,7 +83,7 @@ def digests(files: set[Path]) -> dict[str, str]:
 def test_three_copies_and_nothing_else_stays_on_the_cluster(watch: Watched) -> None:
     before, operations = on_hosts(watch.lab), Operations(watch.cluster, watch.state)
     made = operations.plan(BackupRequest())
-    first, second = made.parameters["host"], made.parameters["second"]
+    first, second = made.decided.host, made.decided.second
     assert [step.key for step in made.steps if step.key.startswith("open ")] == [
         f"open {first}",
         f"open {second}",
@@ -103,7 +103,7 @@ def test_three_copies_and_nothing_else_stays_on_the_cluster(watch: Watched) -> N
 def test_a_second_node_whose_disk_fills_up_spoils_nothing(watch: Watched) -> None:
     operations = Operations(watch.cluster, watch.state)
     made = operations.plan(BackupRequest())
-    second = made.parameters["second"]
+    second = made.decided.second
     before = on_hosts(watch.lab)[second]
     watch.lab.do("fill-disk", second)
     try:

@@ -54,6 +54,7 @@ from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.restore.survey_data import Hear, SurveyProgress
 from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
+from tests.procedures import Decision
 from tests.waiting import HANGS
 
 NOW = 1_795_417_200.0  # 2026-11-23 07:00:00 UTC
@@ -443,7 +444,7 @@ def backup_plan(*, phrase: bool = False) -> Procedure:
         "backup-20261123-070000-abcd",
         "prod",
         "Backup of prod",
-        {"host": "masternode2"},
+        Decision(),
         (
             Step(
                 "check",

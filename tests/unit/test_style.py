@@ -21,7 +21,7 @@ STOP = re.compile(
 
 EXEMPT = (
     "lab",  # says what the real systems say
-    "procedures/engine/old_records.py",  # reads what older versions said
+    "procedures/journal/migration.py",  # reads what older versions said
 )
 KEYS = {"guard off", "guard on", "prove anew", " goes on from "}
 """Keys of steps, and a phrase that is typed: no texts, and the same in older records."""

@@ -7,7 +7,6 @@ import re
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, timedelta, tzinfo
-from decimal import Decimal
 from typing import Any, Final
 
 
@@ -56,17 +55,6 @@ def rule_of_words(text: str) -> Rule:
             raise ValueError(f"{word} is said twice; say it once")
         parts[WORDS[word]] = float(number) if word == "days" else int(number)
     return Rule(**parts)
-
-
-def in_words(rule: Rule) -> str:
-    """The rule in the form that ``rule_of_words`` parses, without rounding; "" for an empty rule."""
-    parts = {word: getattr(rule, part) for word, part in WORDS.items()}
-    return ",".join(f"{word}={_written(number)}" for word, number in parts.items() if number)
-
-
-def _written(number: float) -> str:
-    """All digits, without an exponent: a rounded number of days would remove more backups."""
-    return f"{Decimal(repr(number)):f}".removesuffix(".0")
 
 
 # Stricter than float() and int(): ASCII digits only, and a limited number of them.

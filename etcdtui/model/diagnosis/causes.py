@@ -94,11 +94,6 @@ class Cause(StrEnum):
     def words(self) -> str:
         return self.replace("-", " ")
 
-    @classmethod
-    def _missing_(cls, value: object) -> Cause | None:
-        """Older records of repairs have the words."""
-        return next((cause for cause in cls if cause.words == value), None)
-
 
 @dataclass(frozen=True, slots=True)
 class Treatment:

@@ -62,11 +62,6 @@ def needed(view: ClusterView) -> int:
 
 def obstacle(view: ClusterView) -> tuple[str, str] | None:
     """The reason why no backup can be taken on any host now, and the remedy; None if there is none."""
-    if view.read_only:
-        return (
-            f"{view.name} is opened read-only, and a backup writes files on a control plane host.",
-            "Open it without --read-only (and without read_only in clusters.toml) to take one.",
-        )
     other = keeper(view)
     if other is not None and other.hosted:
         return f"No backup of {view.name} can be taken from here: {other.why}.", other.hint

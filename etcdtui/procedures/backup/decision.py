@@ -2,19 +2,36 @@
 
 from __future__ import annotations
 
-import json
-import shlex
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.backups.file_names import folder_name, safe
 from etcdtui.model.backups.host_files import BackupSet
+from etcdtui.model.backups.retention import Rule
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup import verify_on_host as proof
 from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.stores.backup_locations import BackupLocations
+
+
+@dataclass(frozen=True, slots=True)
+class Retention:
+    """The retention rule of each location, as it was when the plan was made."""
+
+    here: Rule
+    hosts: Rule
+    stores: Mapping[str, Rule]
+
+    @classmethod
+    def of(cls, locations: BackupLocations) -> Retention:
+        return cls(locations.rule, locations.rule_on_hosts, {s.name: s.rule for s in locations.stores})
+
+    def apply(self, locations: BackupLocations) -> BackupLocations:
+        """The same locations with these rules; a store without one loses nothing."""
+        stores = tuple(replace(store, rule=self.stores.get(store.name, Rule())) for store in locations.stores)
+        return replace(locations, stores=stores, rule=self.here, rule_on_hosts=self.hosts)
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,7 +47,7 @@ class BackupDecision:
     stores: tuple[str, ...] = ()
     thin: bool = False  # old backups are pruned at the end
     stamp: str = ""  # of an existing backup; empty: this run takes one
-    rules: str = ""  # retention rules, in the format of ``prune_steps.written``
+    rules: Retention | None = None  # None: those that are configured when the step runs
     second: str = ""  # second node that gets a copy, if any
     second_pod: str = ""  # its node name, if only a debug pod reaches it
     no_second: str = ""  # why no other node gets the wanted copy, without a final dot
@@ -42,49 +59,6 @@ class BackupDecision:
     @property
     def script(self) -> str:
         return self.layout.at(self.layout.backup_script)
-
-    def parameters(self) -> dict[str, str]:
-        return {
-            "host": self.host,
-            "folder": self.folder,
-            "script": self.script,
-            "jobs": self.layout.at(self.layout.jobs),
-            "sudo": shlex.join(self.layout.sudo),
-            "need": str(self.need),
-            "expected": str(self.expected),
-            "in_use": str(self.in_use),
-            "newest": self.newest,
-            "stores": json.dumps(self.stores),
-            "thin": str(int(self.thin)),
-            "stamp": self.stamp,
-            "rules": self.rules,
-            "second": self.second,
-            "second_pod": self.second_pod,
-            "no_second": self.no_second,
-        }
-
-    @classmethod
-    def of(cls, parameters: Mapping[str, str]) -> BackupDecision:
-        """Parse the parameters of a record. Raises KeyError and ValueError."""
-        layout = Layout(
-            backups=parameters["folder"],
-            backup_script=parameters["script"],
-            jobs=parameters["jobs"],
-            sudo=tuple(shlex.split(parameters["sudo"])),
-        )
-        need, expected, in_use = (int(parameters[key]) for key in ("need", "expected", "in_use"))
-        return cls(
-            parameters["host"],
-            layout,
-            need,
-            expected,
-            in_use,
-            parameters["newest"],
-            tuple(str(name) for name in json.loads(parameters["stores"])),
-            parameters["thin"] == "1",
-            parameters["stamp"],
-            *(parameters.get(key, "") for key in ("rules", "second", "second_pod", "no_second")),
-        )
 
     def found_in(self, listing: proof.Listing, world: StepContext) -> BackupSet | None:
         """This plan's backup in the list of a folder."""

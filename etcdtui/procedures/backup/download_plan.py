@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass, replace
+from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.backups.host_files import BackupSet
@@ -26,6 +27,7 @@ class DownloadRequest:
 
     stamp: str
     host: str
+    kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
         view, cluster = context.view, context.cluster
@@ -47,11 +49,6 @@ def plan(
     procedure_id: str,
 ) -> Procedure:
     """Copy ``backup`` from its host to this machine and all stores. Raises NotAllowed."""
-    if view.read_only:
-        raise NotAllowed(
-            f"{view.name} is opened read-only, and a manifest would be written on {backup.host}.",
-            "Open it without --read-only.",
-        )
     if not backup.complete:
         raise NotAllowed(
             f"The backup {backup.stamp} on {backup.host} is incomplete: {backup.completeness.value}.",
@@ -71,23 +68,16 @@ def plan(
         stamp=backup.stamp,
     )
     reasons = ("The files alone do not tell the versions of OpenShift and etcd.",)
-    return _procedure(procedure_id, view.name, decided, reasons)
+    return build(procedure_id, view.name, decided, reasons)
 
 
-def rebuild(kind: str, procedure_id: str, cluster: str, parameters: Mapping[str, str]) -> Procedure:
-    """Rebuild the procedure from its record. Raises KeyError and ValueError."""
-    if kind != KIND:
-        raise ValueError(f"{kind!r} copies no backup")
-    return _procedure(procedure_id, cluster, BackupDecision.of(parameters), ())
-
-
-def _procedure(
-    procedure_id: str, cluster: str, decided: BackupDecision, reasons: tuple[str, ...]
+def build(
+    procedure_id: str, cluster: str, decided: BackupDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
     steps = (look_at_files(decided), *off_the_cluster(decided))
     stores = [f"“{name}”" for name in decided.stores]
     return Procedure(
-        *(KIND, procedure_id, cluster, f"Copy a backup of {cluster}", decided.parameters(), steps, reasons),
+        *(KIND, procedure_id, cluster, f"Copy a backup of {cluster}", decided, steps, reasons),
         summary=(
             ("Backup", f"{decided.stamp}, {size(decided.expected)}"),
             ("From", decided.host),

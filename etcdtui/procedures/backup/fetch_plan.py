@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.backups.file_names import manifest_name
@@ -29,6 +29,7 @@ class FetchRequest:
     stamp: str
     store: str | None = None
     identity: Path | None = None
+    kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
         locations, name = context.cluster.backup_locations, context.new_id(KIND)
@@ -76,7 +77,7 @@ def plan(
         copy.set.directory,
         manifest_name(copy.set),
         Path(copy.set.directory).name,
-        "1" if copy.encrypted else "",
+        copy.encrypted,
         str(identity) if identity else "",
     )
     reasons = [f"{size(copy.set.size)} are downloaded from “{name}”."]
@@ -86,16 +87,8 @@ def plan(
     foreign = ""
     if foreign_to(view, backup):
         foreign = "It is a backup of ANOTHER cluster, or of this one before it was reinstalled."
-    made = _procedure(procedure_id, locations.cluster, wanted, tuple(reasons))
+    made = build(procedure_id, locations.cluster, wanted, tuple(reasons))
     return replace(made, warning=foreign)
-
-
-def rebuild(kind: str, procedure_id: str, cluster: str, parameters: Mapping[str, str]) -> Procedure:
-    """Rebuild the procedure from its record. Raises KeyError and ValueError."""
-    if kind != KIND:
-        raise ValueError(f"{kind!r} is no fetch")
-    wanted = Wanted(**{name: parameters[name] for name in Wanted.__dataclass_fields__})
-    return _procedure(procedure_id, cluster, wanted, ())
 
 
 def _store_copies(backup: Backup, store: str | None) -> list[BackupCopy]:
@@ -139,14 +132,14 @@ def _lacking(copy: BackupCopy) -> str:
     return "its files do not match its manifest, or were not verified."
 
 
-def _procedure(procedure_id: str, cluster: str, wanted: Wanted, reasons: tuple[str, ...]) -> Procedure:
+def build(procedure_id: str, cluster: str, decided: Wanted, reasons: tuple[str, ...] = ()) -> Procedure:
     stays = "What was downloaded is kept; :resume continues from there."
     steps = (
         Step(
             key="fetch",
-            title=f"Download from “{wanted.store}”",
+            title=f"Download from “{decided.store}”",
             why="Both files are compared with their manifest.",
-            action=LocalWork(fetch_steps.fetch_files(wanted)),
+            action=LocalWork(fetch_steps.fetch_files(decided)),
             cancel=stays,
             skippable=False,
             changes=(),
@@ -155,15 +148,15 @@ def _procedure(procedure_id: str, cluster: str, wanted: Wanted, reasons: tuple[s
             key="prove",
             title="Verify the backup",
             why="Every page of the database is read: a store's disk may have changed bits.",
-            action=LocalWork(fetch_steps.prove_here(wanted)),
+            action=LocalWork(fetch_steps.prove_here(decided)),
             cancel=stays,
             skippable=False,
             changes=(),
         ),
     )
     return Procedure(
-        *(KIND, procedure_id, cluster, f"Download a backup of {cluster}", asdict(wanted), steps, reasons),
-        summary=(("Backup", wanted.stamp), ("From", f"“{wanted.store}”"), ("To", "this machine")),
+        *(KIND, procedure_id, cluster, f"Download a backup of {cluster}", decided, steps, reasons),
+        summary=(("Backup", decided.stamp), ("From", f"“{decided.store}”"), ("To", "this machine")),
         action="Download",
         noun="download",
     )

@@ -46,7 +46,7 @@ class Wanted:
     directory: str
     manifest: str
     folder: str
-    encrypted: str  # "1" or ""
+    encrypted: bool
     identity: str
 
 

@@ -3,8 +3,9 @@ node and to the stores; then old ones are pruned."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.maintenance import safe_to_take_one_down
@@ -15,8 +16,8 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup import checks, download, verified_copies
 from etcdtui.procedures.backup import choose_host as choice
-from etcdtui.procedures.backup.decision import BackupDecision
-from etcdtui.procedures.backup.prune_steps import LOOK, REMOVED, Thinning, written
+from etcdtui.procedures.backup.decision import BackupDecision, Retention
+from etcdtui.procedures.backup.prune_steps import LOOK, REMOVED, Thinning
 from etcdtui.procedures.backup.script_errors import explain
 from etcdtui.procedures.backup.second_node import choose_second, copied_to, second_steps, why_missing
 from etcdtui.procedures.backup.store_copies import put_into, stored
@@ -55,6 +56,7 @@ class BackupRequest:
     host: str | None = None
     stores: Sequence[str] | None = None
     second_node: bool | None = None
+    kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
         """Raises NotAllowed, also during another backup: parallel ones would hinder each other."""
@@ -77,7 +79,7 @@ class BackupRequest:
             stores=self.stores,
             second_node=without_stores if self.second_node is None else self.second_node,
         )
-        return opening(made, context.view, (made.parameters["host"],))
+        return opening(made, context.view, (made.decided.host,))
 
 
 def plan(
@@ -118,22 +120,15 @@ def plan(
         newest=max(stamps, default=""),
         stores=tuple(chosen),
         thin=any(not rule.empty for rule in locations.rules),
-        rules=written(locations),
+        rules=Retention.of(locations),
     )
     if second_node:
         decided, reason = _with_second(decided, view, layout_of)
         reasons.append(reason)
     words = (choice.unchecked_word(view, best.host), choice.api_word(view), choice.ill_word(view))
     reasons.extend(word for word in words if word)
-    made = _procedure(procedure_id, view.name, decided, tuple(reasons))
+    made = build(procedure_id, view.name, decided, tuple(reasons))
     return replace(made, summary=_summary(view, best, decided))
-
-
-def rebuild(kind: str, procedure_id: str, cluster: str, parameters: Mapping[str, str]) -> Procedure:
-    """Rebuild the procedure from its record. Raises KeyError and ValueError."""
-    if kind != KIND:
-        raise ValueError(f"{kind!r} is no backup")
-    return _procedure(procedure_id, cluster, BackupDecision.of(parameters), ())
 
 
 def _with_second(
@@ -214,8 +209,8 @@ def _hint(lack: choice.Lack, layout: Layout) -> str:
             return "Repair one of these first, then try again."
 
 
-def _procedure(
-    procedure_id: str, cluster: str, decided: BackupDecision, reasons: tuple[str, ...]
+def build(
+    procedure_id: str, cluster: str, decided: BackupDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
     steps = (
         *_on_the_host(cluster, decided),
@@ -223,7 +218,7 @@ def _procedure(
         *_afterwards(cluster, decided),
     )
     return Procedure(
-        *(KIND, procedure_id, cluster, f"Back up {cluster}", decided.parameters(), steps, reasons),
+        *(KIND, procedure_id, cluster, f"Back up {cluster}", decided, steps, reasons),
         action="Back up",
         noun="backup",
     )

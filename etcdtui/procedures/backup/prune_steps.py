@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
@@ -15,12 +14,13 @@ from etcdtui.local_files import PART, Landing, alone_in, faults, sync_folder
 from etcdtui.model.backups.file_names import AGE, manifest_name
 from etcdtui.model.backups.locations import HERE, Backup, BackupCopy, Location, LocationKind
 from etcdtui.model.backups.manifest import SUFFIX
-from etcdtui.model.backups.retention import Doomed, Kept, Rule, doomed, in_words, rule_of_words
+from etcdtui.model.backups.retention import Doomed, Kept, Rule, doomed
 from etcdtui.model.cluster.backup_inventory import silent
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.choose_host import CLOCK
+from etcdtui.procedures.backup.decision import Retention
 from etcdtui.procedures.backup.download import NAME as ARRIVAL
 from etcdtui.procedures.backup.fetch_steps import NAME as FETCHED
 from etcdtui.procedures.backup.foreign_backups import strangers
@@ -70,31 +70,6 @@ def rules_of(locations: BackupLocations) -> Callable[[Location], Rule]:
         return stores.get(place.name, Rule())
 
     return rule
-
-
-def written(locations: BackupLocations) -> str:
-    """All retention rules, for the record."""
-    stores = {store.name: in_words(store.rule) for store in locations.stores}
-    rules = {"here": in_words(locations.rule), "hosts": in_words(locations.rule_on_hosts), "stores": stores}
-    return json.dumps(rules)
-
-
-def ruled(locations: BackupLocations, rules: str) -> BackupLocations:
-    """The same locations with recorded rules; those without a recorded rule lose nothing.
-
-    Raises KeyError and ValueError.
-    """
-    stored_rules = json.loads(rules)
-
-    def rule(words: str) -> Rule:
-        return rule_of_words(words) if words else Rule()
-
-    stores = tuple(
-        replace(store, rule=rule(stored_rules["stores"].get(store.name, ""))) for store in locations.stores
-    )
-    return replace(
-        locations, stores=stores, rule=rule(stored_rules["here"]), rule_on_hosts=rule(stored_rules["hosts"])
-    )
 
 
 def rulings(view: ClusterView, locations: BackupLocations, now: float) -> Mapping[Location, Doomed]:
@@ -191,10 +166,10 @@ def lines_by_location(pruned: Sequence[Pruned]) -> Labelled:
 class Thinning:
     """Asks for a confirmation, then removes exactly what was listed.
 
-    Uses the recorded ``rules``; "" means the currently configured ones.
+    Uses the recorded ``rules``; None means the currently configured ones.
     """
 
-    def __init__(self, rules: str = "", *, optional: bool = True) -> None:
+    def __init__(self, rules: Retention | None = None, *, optional: bool = True) -> None:
         self._rules = rules
         self._optional = optional
         self._shown: frozenset[tuple[str, str, str]] = frozenset()
@@ -238,7 +213,7 @@ class Thinning:
 
     def _going(self, world: StepContext) -> tuple[tuple[Pruned, ...], str]:
         """Backups to remove, and a sentence about those kept as another cluster's."""
-        locations = ruled(world.backup_locations, self._rules) if self._rules else world.backup_locations
+        locations = self._rules.apply(world.backup_locations) if self._rules else world.backup_locations
         view = world.look_at_places(LOOK)
         sure_of_the_time(view, locations)
         # Without the cluster's own ID, all would count as another cluster's.

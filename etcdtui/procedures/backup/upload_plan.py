@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import ClassVar
 
 from etcdtui.errors import NotAllowed, NothingToDo
 from etcdtui.model.backups.file_names import safe
@@ -26,8 +26,17 @@ KIND = "upload"
 
 
 @dataclass(frozen=True, slots=True)
+class UploadDecision:
+    folder: str  # its name on this machine
+    stamp: str
+    stores: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class UploadRequest:
     """Upload the newest backup that is missing in some stores, a possibly dirty one last."""
+
+    kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
         locations = context.cluster.backup_locations
@@ -53,22 +62,13 @@ def plan(
         raise NotAllowed(f"No store lacks the backup {backup.stamp}.")
     for name in stores:
         locations.store(name)
-    return _procedure(
-        procedure_id, locations.cluster, Path(copy.set.directory).name, backup.stamp, tuple(stores)
-    )
+    decided = UploadDecision(Path(copy.set.directory).name, backup.stamp, tuple(stores))
+    return build(procedure_id, locations.cluster, decided)
 
 
-def rebuild(kind: str, procedure_id: str, cluster: str, parameters: Mapping[str, str]) -> Procedure:
-    """Rebuild the procedure from its record. Raises KeyError and ValueError."""
-    if kind != KIND:
-        raise ValueError(f"{kind!r} is no upload")
-    stores = tuple(str(name) for name in json.loads(parameters["stores"]))
-    return _procedure(procedure_id, cluster, parameters["folder"], parameters["stamp"], stores)
+def build(procedure_id: str, cluster: str, decided: UploadDecision) -> Procedure:
+    folder, stamp, stores = decided.folder, decided.stamp, decided.stores
 
-
-def _procedure(
-    procedure_id: str, cluster: str, folder: str, stamp: str, stores: tuple[str, ...]
-) -> Procedure:
     def homes(world: StepContext) -> BackupFolders:
         return BackupFolders(
             world.backup_locations.folder / folder, f"{safe(world.backup_locations.cluster)}/{folder}"
@@ -109,10 +109,9 @@ def _procedure(
         skippable=False,
         changes=(),
     )
-    parameters = {"folder": folder, "stamp": stamp, "stores": json.dumps(stores)}
     to = listed([f"“{name}”" for name in stores])
     return Procedure(
-        *(KIND, procedure_id, cluster, f"Upload a backup of {cluster}", parameters),
+        *(KIND, procedure_id, cluster, f"Upload a backup of {cluster}", decided),
         steps=(*uploads, manifest, end),
         summary=(("Backup", f"{stamp}, verified"), ("From", "this machine"), ("To", to)),
         action="Upload",

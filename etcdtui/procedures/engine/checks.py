@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from typing import Any
 
-from etcdtui.errors import EtcdTuiError
+from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import (
@@ -23,6 +23,7 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.engine.session import CancelAsked, RunSession, Stopwatch
 from etcdtui.procedures.engine.step_outcome import NotNeeded, choices_of, turn
 from etcdtui.procedures.states import Choice, Ending, StepState
+from etcdtui.refusals import Refusal
 from etcdtui.text import age
 
 
@@ -90,8 +91,8 @@ class Checker:
         ask = step.ask
         return self._session.during(step, lambda: ask(self.context), "Checking")
 
-    def refusal(self, step: Step) -> str | None:
-        """Query everything and run the prechecks; returns the reason of the first that refuses, or None."""
+    def refusal(self, step: Step) -> CheckResult | None:
+        """Query everything and run the prechecks; returns the result of the first that refuses, or None."""
         self.found = CheckResult(True, "")
         if not step.prechecks:
             return None
@@ -102,7 +103,7 @@ class Checker:
             verdict = self.check(step, check, "Checking before this step")
             self._note(step, "precheck", verdict)
             if not verdict.allowed:
-                return verdict.reason
+                return verdict
             agreed.append(verdict)
         facts = {name: fact for verdict in agreed for name, fact in verdict.facts.items()}
         self.found = CheckResult(True, " ".join(verdict.reason for verdict in agreed), facts)
@@ -161,7 +162,8 @@ class Checker:
         try:
             return self._session.during(step, lambda: check(self.context), awaiting, cut=cut)
         except EtcdTuiError as exc:
-            return CheckResult(False, str(exc))
+            code = exc.code if isinstance(exc, NotAllowed) else Refusal.STALE_DATA
+            return CheckResult(False, str(exc), code=code)
 
     def _note(self, step: Step, what: str, verdict: CheckResult) -> None:
         self._session.note("verdict", step, check=what, allowed=verdict.allowed, reason=verdict.reason)

@@ -4,7 +4,7 @@ pods are deleted when the procedure ends."""
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from etcdtui.model.cluster.quorum import CheckResult
@@ -15,7 +15,6 @@ from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Procedure, Reporter, Step, StepContext
 
-PARAMETER = "debug_pods"
 REACH = "reach"  # fact of a step that opened a pod
 LOOK = 15.0  # seconds to wait for the host's state
 
@@ -26,7 +25,7 @@ def opening(procedure: Procedure, view: ClusterView, hosts: Collection[str] | No
     if hosts is None:
         hosts = {step.host for step in procedure.steps} | (reached(view) if procedure.locks else frozenset())
     nodes = {host.name: node_for(host) for host in view.hosts if host.name in hosts}
-    return rebuilt(procedure, ",".join(f"{host}={node}" for host, node in nodes.items() if node))
+    return add_debug_pods(procedure, {host: node for host, node in nodes.items() if node})
 
 
 def node_for(host: HostView) -> str:
@@ -44,13 +43,10 @@ def reached(view: ClusterView) -> frozenset[str]:
     return frozenset(host.name for host in view.hosts if host.link.problem is None and host.link.at)
 
 
-def rebuilt(procedure: Procedure, parameter: str) -> Procedure:
-    """The same steps from the journal: ``parameter`` lists the hosts and their nodes."""
-    if not parameter:
-        return procedure
-    pairs = [pair.partition("=")[::2] for pair in parameter.split(",")]
-    steps = (*(step(host, node) for host, node in pairs), *procedure.steps)
-    return replace(procedure, steps=steps, parameters={**procedure.parameters, PARAMETER: parameter})
+def add_debug_pods(procedure: Procedure, nodes: Mapping[str, str]) -> Procedure:
+    """``procedure`` after a step for each of these hosts, with their nodes."""
+    steps = (*(step(host, node) for host, node in nodes.items()), *procedure.steps)
+    return replace(procedure, steps=steps, debug_pods=nodes)
 
 
 def step(host: str, node: str) -> Step:

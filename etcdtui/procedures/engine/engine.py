@@ -8,9 +8,10 @@ from __future__ import annotations
 import traceback
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 
-from etcdtui.errors import EtcdTuiError
+from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.answers import Mailbox
 from etcdtui.procedures.engine.checks import Checker, RunContext
@@ -43,7 +44,9 @@ from etcdtui.procedures.engine.step_outcome import (
 )
 from etcdtui.procedures.journal.reader import JournalError
 from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.kinds import refuse_read_only
 from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
+from etcdtui.refusals import Refusal
 from etcdtui.remote.jobs import Job
 from etcdtui.text import clean, counted, listed
 
@@ -86,14 +89,19 @@ class Engine:
         """Run to the end, from the start or from where the record ends. Raises nothing."""
         procedure, now = self._procedure, self._world.now
         try:
+            if procedure.writes and self._world.view().read_only:
+                raise refuse_read_only(procedure.cluster)
             record, past = self._journal.begin(procedure, now())
         except EtcdTuiError as exc:
-            return self._show(Finished(Ending.REFUSED, str(exc)))
+            code = exc.code if isinstance(exc, NotAllowed) else Refusal.UNREADABLE_RECORD
+            return self._show(Finished(Ending.REFUSED, str(exc), code=code))
         try:
             session = RunSession(record, history_of(past.entries), self._mail, self._emit, now, self._pace)
             finished = _StepSequence(procedure, self._world, session, self._jobs, self._journal).finish()
             with suppress(JournalError):
-                session.note("finished", ending=finished.ending.value, sentence=finished.sentence)
+                session.note(
+                    "finished", ending=finished.ending.value, sentence=finished.sentence, code=finished.code
+                )
         finally:
             record.close()
         return self._show(finished)
@@ -132,7 +140,7 @@ class _StepSequence:
         told, history = self._procedure.changed, self._session.history
         if told is None or not history.touched or finished.ending is Ending.DONE:
             return finished
-        return Finished(finished.ending, f"{finished.sentence} {told(self._procedure, history)}".strip())
+        return replace(finished, sentence=f"{finished.sentence} {told(self._procedure, history)}".strip())
 
     def _to_its_end(self) -> Finished:
         try:
@@ -270,18 +278,19 @@ class _StepSequence:
         # Locked first: until then another run may change what is checked.
         if self._locks.hold(step):
             self._checker.outdate()
-        reason = self._checker.refusal(step)
-        if reason is None:
+        refusal = self._checker.refusal(step)
+        if refusal is None:
             return
+        reason, code = refusal.reason, refusal.code
         if isinstance(step.action, HostJob) and past.announced and self._executor.began(step, past):
             raise Retry  # the job had started after all; the precheck failed because of it
         if not self._session.history.touched:
             self._session.change(step, StepState.FAILED, reason)
-            raise EndRun(Ending.REFUSED, reason)
+            raise EndRun(Ending.REFUSED, reason, code)
         answer = self._session.ask(step, StepState.FAILED, reason, (Choice.RETRY, Choice.STOP))
         if answer.choice is Choice.RETRY:
             raise Retry
-        raise EndRun(Ending.STOPPED, f"Stopped before “{step.title}”: {reason}")
+        raise EndRun(Ending.STOPPED, f"Stopped before “{step.title}”: {reason}", code)
 
     def _gate(self, step: Step) -> float:
         """Wait for the user's confirmation; returns how many seconds it took."""

@@ -118,7 +118,7 @@ def facts_of(entry: Entry) -> Mapping[str, Any]:
     facts = entry.facts.get("facts")
     if isinstance(facts, dict):
         return facts
-    from etcdtui.procedures.engine.old_records import facts_in_sentence  # only for runs of older versions
+    from etcdtui.procedures.journal.migration import facts_in_sentence  # only for runs of older versions
 
     return facts_in_sentence(entry.text("sentence"))
 

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
-from etcdtui.errors import ConfigError, EtcdTuiError, Unreachable
+from etcdtui.errors import EtcdTuiError, Unreachable
+from etcdtui.procedures.engine.unfinished_jobs import parse_job
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.remote.jobs import Job
@@ -29,7 +30,8 @@ def tidy(journal: Journal, done: str, forget: Forget, now: Callable[[], float]) 
 def _forget_all(run: RunRecord, forget: Forget, silent: set[str]) -> bool:
     """Returns True if no record is left. A host that failed to answer once is not queried again."""
     gone = True
-    for host, job in _jobs(run):
+    for announced in filter(None, map(parse_job, run.entries)):
+        host, job = announced.host, announced.job
         try:
             if host in silent:
                 raise Unreachable(f"{host} did not answer a moment ago.")
@@ -39,16 +41,3 @@ def _forget_all(run: RunRecord, forget: Forget, silent: set[str]) -> bool:
             if isinstance(exc, Unreachable):
                 silent.add(host)
     return gone
-
-
-def _jobs(run: RunRecord) -> Iterator[tuple[str, Job]]:
-    """Every announced job of every attempt, with its host."""
-    for entry in run.entries:
-        argv = entry.facts.get("argv")
-        if entry.kind != "command" or not entry.text("job") or not isinstance(argv, list):
-            continue
-        try:
-            job = Job(entry.text("job"), entry.text("directory"), tuple(map(str, argv)))
-        except ConfigError:
-            continue  # a record of another version, or a modified one
-        yield entry.text("host"), job

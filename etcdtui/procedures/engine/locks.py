@@ -25,9 +25,11 @@ from etcdtui.procedures.engine.procedure import ClusterAccess, Finished, ManualT
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.engine.step_outcome import EndRun, Retry
 from etcdtui.procedures.engine.unfinished_jobs import known_living, unended
-from etcdtui.procedures.journal.reader import HALVES, JournalError, RunRecord
+from etcdtui.procedures.journal.reader import JournalError, RunRecord
 from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Choice, Ending, StepState
+from etcdtui.refusals import Refusal
 from etcdtui.remote import lock
 from etcdtui.remote.lock import Claim, LockReply, LockResult
 from etcdtui.text import clean, listed
@@ -110,7 +112,7 @@ class Locks:
         hosts = sorted(self._mine | self._session.history.locked)
         if not hosts:
             return finished
-        half = finished.ending is Ending.FAILED and self._procedure.kind in HALVES
+        half = finished.ending is Ending.FAILED and get_kind(self._procedure.kind).attended
         if (half or finished.ending is Ending.STOPPED) and self._session.history.touched:
             if self._displaced:
                 return finished
@@ -231,14 +233,14 @@ class Locks:
         """Always raises a StepOutcome. Before the first command it refuses, because waiting has no point."""
         if not self._session.history.touched:
             self._session.change(step, StepState.FAILED, sentence)
-            raise EndRun(Ending.REFUSED, sentence)
+            raise EndRun(Ending.REFUSED, sentence, Refusal.LOCKED)
         if self._session.ask(step, StepState.FAILED, sentence, choices).choice is Choice.STOP:
             raise self._end(step, sentence)
         raise Retry
 
     def _end(self, step: Step, sentence: str) -> EndRun:
         ending = Ending.STOPPED if self._session.history.touched else Ending.REFUSED
-        return EndRun(ending, f"Stopped before “{step.title}”: {sentence}")
+        return EndRun(ending, f"Stopped before “{step.title}”: {sentence}", Refusal.LOCKED)
 
     def _still_runs(self, run: str) -> str:
         """The host on which a command of that run still runs, or empty if unknown."""

@@ -1,13 +1,13 @@
 """Data model of a procedure: steps, gates, answers and events. The engine runs them, screens show them.
 
-A plan is made once from a view by a pure function. Its ``parameters`` hold every decision made then (host,
-folder, stamp), so that ``kind`` and ``parameters`` from the journal rebuild the same steps after a crash.
+A plan is made once from a view. Its decision holds all that was chosen then (host, folder, stamp), so that
+the decision from the journal rebuilds the same steps after a crash.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol
 
 from etcdtui.etcd.commands import ClientAccess
@@ -18,7 +18,10 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.changes import Change, Changed, recorded
 from etcdtui.procedures.engine.history import RunHistory
+from etcdtui.procedures.journal.reader import SCHEMA, Header, PlannedStep
+from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
+from etcdtui.refusals import Refusal
 from etcdtui.remote.runner import Runner
 from etcdtui.stores.backup_locations import BackupLocations
 
@@ -300,11 +303,12 @@ class Procedure:
     id: str  # unique: kind, time, a few random letters
     cluster: str
     title: str
-    parameters: Mapping[str, str]
+    decided: Any  # a frozen dataclass, from which the ``build`` of its kind makes this plan
     steps: tuple[Step, ...]
     reasons: tuple[str, ...] = ()  # for the choice of host and method: shown with the plan's details
     summary: Labelled = ()  # the decisive facts, at most five lines above the steps
-    locks: bool = False  # locks the hosts, so that no other run changes the cluster meanwhile
+    lockless: bool = False  # its kind locks the hosts, but none can be locked
+    debug_pods: Mapping[str, str] = field(default_factory=dict)  # host -> node
     # what an early end leaves changed, and how to undo it
     changed: Callable[[Procedure, RunHistory], str] | None = field(default=None, compare=False)
     left: str = field(default="", compare=False)  # a clause: what remains incomplete even when done
@@ -313,18 +317,20 @@ class Procedure:
     action: str = field(default="Start", compare=False)  # label of the enter key on the plan
     noun: str = field(default="procedure", compare=False)  # in "Stop the …"
 
-    def header(self) -> Mapping[str, Any]:
-        """The first entry of its record: everything that rebuilds the plan."""
-        steps = [{"key": s.key, "title": s.title, "host": s.host, "argv": list(s.argv)} for s in self.steps]
-        return {
-            "id": self.id,
-            "procedure": self.kind,
-            "cluster": self.cluster,
-            "title": self.title,
-            "parameters": dict(self.parameters),
-            "reasons": list(self.reasons),
-            "steps": steps,
-        }
+    @property
+    def locks(self) -> bool:
+        return get_kind(self.kind).locks and not self.lockless
+
+    @property
+    def writes(self) -> bool:
+        """Whether it may change anything but this machine. Any command on a host counts."""
+        commands = (isinstance(step.action, HostCommand | HostJob) for step in self.steps)
+        return get_kind(self.kind).writes or any(commands)
+
+    def header(self) -> Header:
+        parameters = asdict(self.decided) | {"debug_pods": self.debug_pods}
+        steps = tuple(PlannedStep(step.key, step.title, step.host, step.argv) for step in self.steps)
+        return Header(self.id, self.kind, self.cluster, self.title, parameters, steps, self.reasons, SCHEMA)
 
     def step(self, key: str) -> Step:
         return next(step for step in self.steps if step.key == key)
@@ -400,6 +406,7 @@ class Finished:
     sentence: str
     left: str = ""
     next_steps: tuple[str, ...] = ()
+    code: Refusal | None = None  # of a refusal
 
     @property
     def word(self) -> str:

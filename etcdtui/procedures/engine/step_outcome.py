@@ -8,6 +8,7 @@ from typing import Any, ClassVar, NoReturn
 from etcdtui.procedures.engine.procedure import Failure, Finished, HostJob, Step, UserAnswer
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.states import Choice, Ending, StepState
+from etcdtui.refusals import Refusal
 
 
 class StepOutcome(Exception):
@@ -54,9 +55,9 @@ class NotNeeded(Skipped):
 class EndRun(StepOutcome):
     """The run ends here."""
 
-    def __init__(self, ending: Ending, sentence: str) -> None:
+    def __init__(self, ending: Ending, sentence: str, code: Refusal | None = None) -> None:
         super().__init__(sentence)
-        self.finished = Finished(ending, sentence)
+        self.finished = Finished(ending, sentence, code=code)
 
 
 def choices_of(step: Step, *first: Choice) -> tuple[Choice, ...]:

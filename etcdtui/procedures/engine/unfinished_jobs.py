@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.model.cluster.quorum import CheckResult
@@ -27,20 +26,17 @@ class UnfinishedJob:
     host: str
     job: Job
 
-    def parameters(self) -> dict[str, Any]:
-        """All fields, for a record."""
-        job = self.job
-        told = {"id": job.id, "directory": job.directory, "argv": list(job.argv)}
-        return {"step": self.step, "host": self.host, **told}
 
-    @classmethod
-    def of(cls, told: Mapping[str, Any]) -> UnfinishedJob:
-        """Parse the fields of a record. Raises KeyError and ValueError."""
-        try:
-            job = Job(str(told["id"]), str(told["directory"]), tuple(map(str, told["argv"])))
-        except (ConfigError, TypeError) as exc:
-            raise ValueError(f"a job cannot be read: {exc}") from exc
-        return cls(str(told["step"]), str(told["host"]), job)
+def parse_job(entry: Entry) -> UnfinishedJob | None:
+    """The job that this entry announces; None for any other entry, and for a damaged one."""
+    argv = entry.facts.get("argv")
+    if entry.kind != "command" or not entry.text("job") or not isinstance(argv, list):
+        return None
+    try:
+        job = Job(entry.text("job"), entry.text("directory"), tuple(map(str, argv)))
+    except ConfigError:
+        return None
+    return UnfinishedJob(entry.step, entry.text("host"), job)
 
 
 def unended(entries: Iterable[Entry]) -> tuple[UnfinishedJob, ...]:
@@ -48,12 +44,7 @@ def unended(entries: Iterable[Entry]) -> tuple[UnfinishedJob, ...]:
     unfinished: dict[str, UnfinishedJob] = {}
     last: dict[str, str] = {}  # step -> its last announced job
     for entry in entries:
-        if entry.kind == "command" and entry.text("job"):
-            facts = {**entry.facts, "id": entry.text("job"), "step": entry.step}
-            try:
-                one = UnfinishedJob.of(facts)
-            except (KeyError, ValueError):
-                continue  # a record of another version
+        if one := parse_job(entry):
             unfinished[one.job.id] = one
             last[entry.step] = one.job.id
         elif entry.kind == "ended":

@@ -12,13 +12,15 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+import msgspec
+
 from etcdtui.config.operator_process import Who
 from etcdtui.errors import EtcdTuiError
+from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Ending, StepState
 
 TAIL = 16 * 1024  # characters of output kept for one command
-HALVES = frozenset({"quorum-restore", "replace", "restore", "restore-undone"})
-"""Kinds of procedures that leave a cluster half changed if they fail."""
+SCHEMA = 2  # of the parameters in a header; ``migration`` reads those of 1
 
 
 class JournalError(EtcdTuiError):
@@ -51,6 +53,20 @@ class PlannedStep:
 
 
 @dataclass(frozen=True, slots=True)
+class Header:
+    """The first entry of a record: all that rebuilds the plan."""
+
+    id: str
+    procedure: str
+    cluster: str
+    title: str
+    parameters: dict[str, Any]
+    steps: tuple[PlannedStep, ...]
+    reasons: tuple[str, ...] = ()
+    schema: int = 1
+
+
+@dataclass(frozen=True, slots=True)
 class RunRecord:
     """One run of a procedure, as read from its file."""
 
@@ -58,7 +74,7 @@ class RunRecord:
     kind: str
     cluster: str
     title: str
-    parameters: Mapping[str, str]
+    parameters: Mapping[str, Any]  # as stored; ``registry.rebuild`` makes the decision of them
     steps: tuple[PlannedStep, ...]
     began: float
     who: Who
@@ -66,6 +82,7 @@ class RunRecord:
     entries: tuple[Entry, ...]
     path: Path
     torn: int = 0  # lines that could not be read
+    schema: int = SCHEMA
 
     @property
     def ending(self) -> Ending | None:
@@ -118,12 +135,12 @@ class RunRecord:
         step = self.last_step
         worked = {entry.step for entry in self.entries if entry.kind == "work"}
         failed = self.ending is Ending.FAILED and not self.abandoned
-        return failed and step is not None and (step.key in worked or self.kind in HALVES)
+        return failed and step is not None and (step.key in worked or get_kind(self.kind).attended)
 
     @property
     def half_done(self) -> bool:
         """Whether it failed and left the cluster half changed: the next start asks about it."""
-        return self.retriable and self.kind in HALVES
+        return self.retriable and get_kind(self.kind).attended
 
     @property
     def alive(self) -> bool:
@@ -184,30 +201,17 @@ def read(path: Path) -> RunRecord | None:
         return None
     latest = next(e for e in reversed(entries) if e.kind in {"header", "resumed"})
     try:
-        return RunRecord(
-            path.stem,
-            str(header.facts["procedure"]),
-            str(header.facts["cluster"]),
-            str(header.facts["title"]),
-            {str(k): str(v) for k, v in header.facts["parameters"].items()},
-            tuple(
-                PlannedStep(str(s["key"]), str(s["title"]), str(s["host"]), tuple(map(str, s["argv"])))
-                for s in header.facts["steps"]
-            ),
-            header.at,
-            Who(
-                latest.text("user"),
-                latest.text("host"),
-                int(latest.facts.get("pid", 0)),
-                latest.text("started"),
-            ),
-            header.text("version"),
-            tuple(entries),
-            path,
-            torn,
-        )
-    except (ArithmeticError, AttributeError, KeyError, TypeError, ValueError):
+        plan, who = msgspec.convert(header.facts, Header), msgspec.convert(latest.facts, Who)
+    except msgspec.ValidationError:
         return None
+    return RunRecord(
+        *(path.stem, plan.procedure, plan.cluster, plan.title, plan.parameters, plan.steps, header.at, who),
+        version=header.text("version"),
+        entries=tuple(entries),
+        path=path,
+        torn=torn,
+        schema=plan.schema,
+    )
 
 
 def _entry(run: str, line: bytes) -> Entry | None:

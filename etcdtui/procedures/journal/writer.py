@@ -14,16 +14,19 @@ import re
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Protocol
 
+import msgspec
+
 from etcdtui import __version__
-from etcdtui.config.operator_process import Who, myself
+from etcdtui.config.operator_process import myself
 from etcdtui.config.user import state_directory
 from etcdtui.errors import NotAllowed
-from etcdtui.procedures.journal.reader import Entry, JournalError, RunRecord, read, words
+from etcdtui.procedures.journal.reader import Entry, Header, JournalError, RunRecord, read, words
 
-__all__ = ["Entry", "Journal", "JournalError", "Record", "RunRecord", "Who", "without_secrets"]
+__all__ = ["Entry", "Journal", "JournalError", "Record", "RunRecord", "without_secrets"]
 
 _ID = re.compile(r"^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$")
 _SECRETS = re.compile(
@@ -41,8 +44,7 @@ class Recorded(Protocol):
     @property
     def id(self) -> str: ...
 
-    def header(self) -> Mapping[str, Any]:
-        """Everything that rebuilds the plan."""
+    def header(self) -> Header: ...
 
 
 class Record:
@@ -93,12 +95,18 @@ class Journal:
         try:
             known = read(path)
             if known is None:
-                record.write(now, "header", **procedure.header(), **_who(who), version=__version__)
+                record.write(
+                    now,
+                    "header",
+                    **msgspec.to_builtins(procedure.header()),
+                    **asdict(who),
+                    version=__version__,
+                )
                 _sync_folder(self.directory)
             elif known.abandoned:
                 raise NotAllowed(f"{known.title!r} was abandoned: {known.abandoned}", "Plan it again.")
             else:
-                record.write(now, "resumed", **_who(who), version=__version__)
+                record.write(now, "resumed", **asdict(who), version=__version__)
             return record, self.read(procedure.id)
         except BaseException:
             record.close()
@@ -108,7 +116,7 @@ class Journal:
         """Mark an interrupted run as abandoned. Raises JournalError, NotAllowed if it still runs."""
         record = self._open(self._path(run), run, create=False)
         try:
-            record.write(now, "abandoned", reason=reason, **_who(myself()))
+            record.write(now, "abandoned", reason=reason, **asdict(myself()))
         finally:
             record.close()
 
@@ -197,10 +205,6 @@ def _lock(descriptor: int) -> None:
             time.sleep(0.05)
         except OSError:
             return None
-
-
-def _who(who: Who) -> dict[str, Any]:
-    return {"user": who.user, "host": who.host, "pid": who.pid, "started": who.started}
 
 
 def _sync_folder(directory: Path) -> None:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import shlex
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass
+from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.etcd import stderr_causes as causes
@@ -36,24 +36,6 @@ class Move:
     host: str
     argv: tuple[str, ...]
 
-    def parameters(self) -> dict[str, str]:
-        return {
-            "move_to": f"{self.to:x}",
-            "move_name": self.name,
-            "move_host": self.host,
-            "move_argv": shlex.join(self.argv),
-        }
-
-    @classmethod
-    def of(cls, parameters: Mapping[str, str]) -> Move:
-        """Parse the parameters of a record. Raises KeyError and ValueError."""
-        return cls(
-            int(parameters["move_to"], 16),
-            parameters["move_name"],
-            parameters["move_host"],
-            tuple(shlex.split(parameters["move_argv"])),
-        )
-
 
 def move(leader: MemberHealth, to: MemberHealth, etcdctl: Etcdctl) -> Move:
     """Transfer from ``leader`` to ``to``. Raises Unreachable if no host can run etcdctl."""
@@ -64,10 +46,18 @@ def move(leader: MemberHealth, to: MemberHealth, etcdctl: Etcdctl) -> Move:
 
 
 @dataclass(frozen=True, slots=True)
+class LeadershipDecision:
+    leader: int
+    leader_name: str
+    move: Move
+
+
+@dataclass(frozen=True, slots=True)
 class LeadershipRequest:
     """Make this member leader; if it leads already, the best other one."""
 
     member_id: int
+    kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
         return plan(context.view, self.member_id, context.cluster.etcdctl, procedure_id=context.new_id(KIND))
@@ -77,8 +67,6 @@ def plan(view: ClusterView, member_id: int, etcdctl: Etcdctl, *, procedure_id: s
     """Make this member leader; if it leads already, the best other one. Raises NotAllowed."""
     health = judge(view)
     row, leader = health.member(member_id), health.leader
-    if view.read_only:
-        raise NotAllowed(f"{view.name} is opened read-only: leadership is not moved.")
     if row is None:
         raise NotAllowed(
             f"{view.name} has no member {member_id:x}, as far as is known.",
@@ -99,26 +87,19 @@ def plan(view: ClusterView, member_id: int, etcdctl: Etcdctl, *, procedure_id: s
     if not fit.allowed:
         raise NotAllowed(fit.reason, f"{leader.member.label} stays leader.")
     try:
-        decided = move(leader, to, etcdctl)
+        decided = LeadershipDecision(leader.member.id, leader.member.label, move(leader, to, etcdctl))
     except EtcdTuiError as exc:
         raise NotAllowed(f"Leadership cannot be moved: {exc.message}", exc.hint) from exc
     reasons = [fit.reason]
     if leader is row:
         reasons.append(f"{to.member.label} is the healthiest follower, and closest behind the leader.")
-    return _procedure(procedure_id, view.name, leader.member.id, leader.member.label, decided, tuple(reasons))
+    return build(procedure_id, view.name, decided, tuple(reasons))
 
 
-def rebuild(kind: str, procedure_id: str, cluster: str, parameters: Mapping[str, str]) -> Procedure:
-    """Rebuild the procedure from its record. Raises KeyError and ValueError."""
-    if kind != KIND:
-        raise ValueError(f"{kind!r} moves no leadership")
-    leader, name = int(parameters["leader"], 16), parameters["leader_name"]
-    return _procedure(procedure_id, cluster, leader, name, Move.of(parameters), ())
-
-
-def _procedure(
-    procedure_id: str, cluster: str, leader: int, name: str, moved: Move, reasons: tuple[str, ...]
+def build(
+    procedure_id: str, cluster: str, decided: LeadershipDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
+    name, moved = decided.leader_name, decided.move
     step = Step(
         key="move",
         title=f"Move leadership to {moved.name}",
@@ -126,15 +107,14 @@ def _procedure(
         action=HostCommand(moved.argv, explain=explain(moved)),
         host=moved.host,
         gate=_gate(name, moved),
-        prechecks=(still_leads(leader, name), fit_to_lead(moved)),
+        prechecks=(still_leads(decided.leader, name), fit_to_lead(moved)),
         already_done=leads(moved),
         verify=Goal(leads(moved)),
         skippable=False,
         changes=(led_by(moved, name),),
     )
-    parameters = {"leader": f"{leader:x}", "leader_name": name} | moved.parameters()
     return Procedure(
-        *(KIND, procedure_id, cluster, f"Move leadership of {cluster}", parameters, (step,), reasons),
+        *(KIND, procedure_id, cluster, f"Move leadership of {cluster}", decided, (step,), reasons),
         summary=(("From", name), ("To", moved.name), ("Effect", "no election, no data loss")),
         action="Move",
         noun="move",
@@ -157,8 +137,6 @@ def _gate(name: str, moved: Move) -> Gate:
 
 def may_lead(view: ClusterView, member_id: int, name: str) -> CheckResult:
     """Whether the member can lead, according to the view."""
-    if view.read_only:
-        return CheckResult(False, f"{view.name} is opened read-only: leadership is not moved.")
     row = judge(view).member(member_id)
     if row is None or not row.well or row.role != "follower":
         state = in_words(row.state) if row and not row.well else "is no follower now"

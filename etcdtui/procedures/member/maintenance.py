@@ -7,8 +7,8 @@ if another member becomes unhealthy.
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.model.advice.maintenance import MaintenanceVerdict, may_take_down, safe_to_take_one_down
@@ -52,34 +52,13 @@ class MaintenanceDecision:
     node: str
     move: Move | None = None
 
-    def parameters(self) -> dict[str, str]:
-        moved = self.move.parameters() if self.move else {}
-        return {
-            "member": f"{self.member:x}",
-            "name": self.name,
-            "host": self.host,
-            "node": self.node,
-            **moved,
-        }
-
-    @classmethod
-    def of(cls, parameters: Mapping[str, str]) -> MaintenanceDecision:
-        """Parse the parameters of a record. Raises KeyError and ValueError."""
-        move = Move.of(parameters) if "move_to" in parameters else None
-        return cls(
-            int(parameters["member"], 16),
-            parameters["name"],
-            parameters["host"],
-            parameters["node"],
-            move,
-        )
-
 
 @dataclass(frozen=True, slots=True)
 class MaintenanceRequest:
     """Check whether this member may go down now, and wait for its return."""
 
     member_id: int
+    kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
         return plan(context.view, self.member_id, context.cluster.etcdctl, procedure_id=context.new_id(KIND))
@@ -102,16 +81,9 @@ def plan(view: ClusterView, member_id: int, etcdctl: Etcdctl, *, procedure_id: s
     node = row.member.name if facts and any(n.name == row.member.name for n in facts.nodes) else ""
     host = row.host.name if row.host else row.member.name
     decided = MaintenanceDecision(member_id, row.member.label, host, node, move)
-    made = _procedure(procedure_id, view.name, decided, (*_reasons(answer), *unmoved))
+    made = build(procedure_id, view.name, decided, (*_reasons(answer), *unmoved))
     warning = "" if answer.allowed else answer.sentence
     return replace(made, summary=_summary(answer, move, unmoved), warning=warning)
-
-
-def rebuild(kind: str, procedure_id: str, cluster: str, parameters: Mapping[str, str]) -> Procedure:
-    """Rebuild the procedure from its record. Raises KeyError and ValueError."""
-    if kind != KIND:
-        raise ValueError(f"{kind!r} is no maintenance")
-    return _procedure(procedure_id, cluster, MaintenanceDecision.of(parameters), ())
 
 
 def _move(view: ClusterView, row: MemberHealth, etcdctl: Etcdctl) -> tuple[Move | None, tuple[str, ...]]:
@@ -164,8 +136,8 @@ def _summary(answer: MaintenanceVerdict, move: Move | None, unmoved: tuple[str, 
     )
 
 
-def _procedure(
-    procedure_id: str, cluster: str, decided: MaintenanceDecision, reasons: tuple[str, ...]
+def build(
+    procedure_id: str, cluster: str, decided: MaintenanceDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
     name, watch = decided.name, _Watch(decided)
     steps = [
@@ -207,7 +179,7 @@ def _procedure(
         steps.insert(1, _move_step(decided, decided.move))
     title = f"Take {name} down for maintenance"
     return Procedure(
-        *(KIND, procedure_id, cluster, title, decided.parameters(), tuple(steps), reasons),
+        *(KIND, procedure_id, cluster, title, decided, tuple(steps), reasons),
         noun="maintenance",
     )
 

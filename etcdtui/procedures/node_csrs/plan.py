@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, NotFound, NothingToDo
 from etcdtui.model.cluster.quorum import CheckResult
@@ -31,6 +31,7 @@ class CsrRequest:
     """Approve certificate requests of known nodes; with ``node``, also its later ones until it is Ready."""
 
     node: str = ""
+    kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
         return plan(context.view, context.cluster, procedure_id=context.new_id(KIND), node=self.node)
@@ -39,8 +40,6 @@ class CsrRequest:
 def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str, node: str = "") -> Procedure:
     """Plan for the requests waiting now; with ``node``, also for its later ones until it is Ready. Queries
     the API, which may take some seconds. Raises NotAllowed if there is nothing to approve."""
-    if view.read_only:
-        raise NotAllowed(f"{view.name} is opened read-only: no certificate request is approved.")
     requests = approving()
     try:
         api = world.objects()
@@ -55,23 +54,17 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str, node: st
     reasons = (*(request.sentence(world.now()) for request in waiting), *left)
     summary = tuple((clean(request.name, 40), request.wanted) for request in waiting[:SHOWN])
     rest = len(waiting) - len(summary)
-    made = _procedure(procedure_id, view.name, reasons, node)
+    made = build(procedure_id, view.name, CsrRequest(node), reasons)
     return replace(made, summary=(*summary, *((("More", str(rest)),) if rest else ())))
 
 
-def rebuild(kind: str, procedure_id: str, cluster: str, parameters: Mapping[str, str]) -> Procedure:
-    """Rebuild the procedure from its record. Raises ValueError."""
-    if kind != KIND:
-        raise ValueError(f"{kind!r} approves no requests")
-    return _procedure(procedure_id, cluster, (), parameters.get("node", ""))
-
-
-def _procedure(procedure_id: str, cluster: str, reasons: tuple[str, ...], node: str) -> Procedure:
+def build(procedure_id: str, cluster: str, decided: CsrRequest, reasons: tuple[str, ...] = ()) -> Procedure:
+    node = decided.node
     until = Until(_ready(node), READY_WITHIN, f"Try again. If {node} stays NotReady: oc describe node {node}")
     step = approving().step("approve", "Approve certificate requests", _WHY, until if node else None)
     title = f"Approve certificate requests of {cluster}"
     return Procedure(
-        *(KIND, procedure_id, cluster, title, {"node": node} if node else {}, (step,), reasons),
+        *(KIND, procedure_id, cluster, title, decided, (step,), reasons),
         action="Check and ask",
         noun="approval",
     )

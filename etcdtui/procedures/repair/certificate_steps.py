@@ -57,16 +57,16 @@ def decide(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> Repai
         )
     spec = etcd.get("spec")
     release = recognise(parse_version(api.get(VERSION))[0])
-    platform = {
-        "secrets": secrets,
+    return replace(
+        decided,
+        secrets=secrets,
         # With all members healthy, the etcd operator rolls out with the guard on.
-        "guard": decided.cause is not Cause.EXPIRES
+        guard=decided.cause is not Cause.EXPIRES
         and release.guard is not False
         and not quorum_guard.is_off(etcd),
-        "overrides": spec.get("unsupportedConfigOverrides") if isinstance(spec, dict) else None,
-        "latest": operators.parse_rollout(etcd).latest,
-    }
-    return replace(decided, platform=platform)
+        overrides=spec.get("unsupportedConfigOverrides") if isinstance(spec, dict) else None,
+        latest=operators.parse_rollout(etcd).latest,
+    )
 
 
 def _shown(probe: Probe, decided: RepairDecision) -> list[str]:
@@ -86,13 +86,12 @@ def _expiring(world: ClusterAccess, decided: RepairDecision) -> list[str]:
 def steps(decided: RepairDecision) -> tuple[Step, ...]:
     """The guard stays off until every member has its new revision, because
     the operator counts one as unhealthy."""
-    platform = decided.platform
     off = guard_off("Turn off the quorum guard until the new certificates are rolled out?")
     return (
-        *((replace(off, needs_screen=True, prechecks=_before(decided)),) if platform["guard"] else ()),
-        _delete(decided, platform["secrets"]),
-        _watch(decided, platform["latest"]),
-        *((guard_on(platform["overrides"]),) if platform["guard"] else ()),
+        *((replace(off, needs_screen=True, prechecks=_before(decided)),) if decided.guard else ()),
+        _delete(decided, decided.secrets),
+        _watch(decided, decided.latest),
+        *((guard_on(decided.overrides),) if decided.guard else ()),
     )
 
 

@@ -40,11 +40,8 @@ def decide(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> Repai
         )
     done = world.runner(host).run(chrony.tracking(decided.layout), timeout=checks.ASK)
     if not done.ok and source is not None:  # else it is not known whether chronyd is disabled
-        platform = {
-            "chrony": f"chrony does not answer: {last_words(done.out()) or done.reason}",
-            "stopped": True,
-        }
-        return replace(decided, argv=chrony.restart(decided.layout), platform=platform)
+        said = f"chrony does not answer: {last_words(done.out()) or done.reason}"
+        return replace(decided, argv=chrony.restart(decided.layout), chrony=said, stopped=True)
     tracking = source or chrony.parse_tracking(done.out())
     if tracking.lost or not tracking.server:
         raise NotAllowed(
@@ -52,14 +49,12 @@ def decide(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> Repai
             "See which it asks: chronyc sources -v. Repair the way to one of them, then plan this again.",
             code=Refusal.NO_TIME_SERVER,
         )
-    return replace(
-        decided, argv=chrony.step_clock(decided.layout), platform={"chrony": chrony.in_words(tracking)}
-    )
+    return replace(decided, argv=chrony.step_clock(decided.layout), chrony=chrony.in_words(tracking))
 
 
 def steps(decided: RepairDecision) -> tuple[Step, ...]:
-    tracking, host = decided.platform["chrony"], decided.host
-    if decided.platform.get("stopped"):
+    tracking, host = decided.chrony, decided.host
+    if decided.stopped:
         title, prompt, action = f"Start chrony on {host}", f"Start chrony on {host}?", "Start it"
         why = (
             "Without it the clock drifts, mostly a second within a day or two. A clock that is far off jumps "

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, NotFound, NothingToDo
 from etcdtui.model.advice.defragmentation import (
@@ -32,8 +32,15 @@ KIND = "defragment"
 
 
 @dataclass(frozen=True, slots=True)
+class DefragmentDecision:
+    turns: tuple[Turn, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class DefragmentRequest:
     """Defragment the members that would gain enough, one after another."""
+
+    kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
         made = plan(context.view, context.cluster, procedure_id=context.new_id(KIND))
@@ -83,14 +90,7 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str) -> Proce
         else ()
     )
     reasons = (f"Databases: {sizes}.", *alone, *_by_itself(view, world))
-    return _procedure(procedure_id, view.name, turns, reasons)
-
-
-def rebuild(kind: str, procedure_id: str, cluster: str, parameters: Mapping[str, str]) -> Procedure:
-    """Rebuild the procedure from its record. Raises KeyError and ValueError."""
-    if kind != KIND:
-        raise ValueError(f"{kind!r} is no defragmentation")
-    return _procedure(procedure_id, cluster, defragment.read(parameters["turns"]), ())
+    return build(procedure_id, view.name, DefragmentDecision(turns), reasons)
 
 
 def _by_itself(view: ClusterView, world: ClusterAccess) -> tuple[str, ...]:
@@ -115,9 +115,10 @@ def gains(turns: tuple[Turn, ...]) -> Labelled:
     return tuple((turn.name, f"{size(turn.database.gain)} of {size(turn.file)}") for turn in turns)
 
 
-def _procedure(
-    procedure_id: str, cluster: str, turns: tuple[Turn, ...], reasons: tuple[str, ...]
+def build(
+    procedure_id: str, cluster: str, decided: DefragmentDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
+    turns = decided.turns
     names = [turn.name for turn in turns]
     first = Step(
         key="check",
@@ -138,11 +139,10 @@ def _procedure(
         procedure_id,
         cluster,
         f"Defragment {listed(names)} in {cluster}",
-        {"turns": defragment.written(turns)},
+        decided,
         steps,
         reasons,
         summary=gains(turns),
-        locks=True,
         changed=lambda _, history: defragment.tell_progress(turns, history),
         noun="defragmentation",
     )

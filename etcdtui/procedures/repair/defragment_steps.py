@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import asdict, dataclass, replace
-from typing import Any
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
 
 from etcdtui.etcd import stderr_causes as causes
 from etcdtui.etcd.commands import defragment
@@ -90,25 +88,6 @@ def turns_of(view: ClusterView, world: ClusterAccess, members: Sequence[int]) ->
     return tuple(made)
 
 
-def written(turns: Sequence[Turn]) -> str:
-    """The turns as JSON, for the record."""
-    return json.dumps([asdict(turn) for turn in turns])
-
-
-def read(text: str) -> tuple[Turn, ...]:
-    """Parse the turns of a record. Raises ValueError."""
-
-    def one(fields: Mapping[str, Any]) -> Turn:
-        move = fields["hand_over"]
-        moved = Move(**(move | {"argv": tuple(move["argv"])})) if move else None
-        return Turn(**{**fields, "argv": tuple(fields["argv"]), "hand_over": moved})
-
-    try:
-        return tuple(map(one, json.loads(text)))
-    except (TypeError, KeyError, AttributeError) as exc:
-        raise ValueError(f"the turns of its members cannot be read: {exc}") from exc
-
-
 def steps(turns: Sequence[Turn], *, out_of_space: bool = False) -> tuple[Step, ...]:
     """Two steps for each member: transfer leadership if it leads then, and defragment it."""
     return tuple(
@@ -186,8 +165,6 @@ def may_begin(
     """Every other member can do without these, one at a time. ``leads``: the member may lead,
     because leadership is transferred next."""
     view = world.view()
-    if view.read_only:
-        return CheckResult(False, f"{view.name} is opened read-only: nothing is defragmented.")
     verdict = CheckResult(True, "")
     for member in members:
         verdict = may_defragment(view, member, out_of_space=out_of_space, leads=leads)

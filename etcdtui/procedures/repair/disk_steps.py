@@ -43,12 +43,8 @@ def decide(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> Repai
     usage = parse_usage(lines) if lines is not None else DiskUsage()
     ours = superseded(world.view(), decided.host, usage.old)
     rest = [one for one in usage.folders if not any(_within(mine, one) for mine in ours)]
-    platform = {
-        "ours": [[one.path, one.size] for one in ours],
-        "largest": [[one.path, one.size] for one in rest[:SHOWN]],
-    }
     argv = remove(decided.layout, tuple(one.path for one in ours)) if ours else ()
-    return replace(decided, argv=argv, platform=platform)
+    return replace(decided, argv=argv, ours=ours, largest=tuple(rest[:SHOWN]))
 
 
 def _within(one: Usage, folder: Usage) -> bool:
@@ -67,9 +63,7 @@ def superseded(view: ClusterView, host: str, old: Sequence[Usage]) -> tuple[Usag
 
 
 def steps(decided: RepairDecision) -> tuple[Step, ...]:
-    ours = [Usage(*one) for one in decided.platform["ours"]]
-    largest = [Usage(*one) for one in decided.platform["largest"]]
-    return (*((_remove(decided, ours),) if ours else ()), _room(decided, largest))
+    return (*((_remove(decided, decided.ours),) if decided.ours else ()), _room(decided, decided.largest))
 
 
 def _labelled_usages(usages: Sequence[Usage]) -> Labelled:

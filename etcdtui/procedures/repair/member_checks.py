@@ -47,8 +47,6 @@ def still(world: StepContext, decided: RepairDecision) -> CheckResult:
 def undisturbed(world: StepContext, decided: RepairDecision) -> CheckResult:
     """The node is not being updated or deleted, during which etcd must not be started."""
     view = world.view()
-    if view.read_only:
-        return CheckResult(False, f"{view.name} is opened read-only: nothing is repaired.")
     facts = view.api.current(view.now, FRESH_API)
     node = facts.node(decided.name) if facts else None
     if node is not None and (node.update or node.deleting):

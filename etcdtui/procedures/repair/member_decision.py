@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from typing import Any
 
 from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.openshift.host.disk_usage import Usage
 from etcdtui.openshift.paths import Layout
 
 
 @dataclass(frozen=True, slots=True)
 class RepairDecision:
-    """``what`` is the diagnosis, a sentence without final dot; ``argv`` is the repairing command.
-    ``platform`` holds further facts: API objects, clock, disk."""
+    """``what`` is the diagnosis, a sentence without final dot; ``argv`` is the repairing command."""
 
     member: int
     name: str
@@ -25,18 +24,12 @@ class RepairDecision:
     argv: tuple[str, ...] = ()
     container: str = ""  # the one to be ended
     source: str = ""  # the manifest to copy back
-    platform: Mapping[str, Any] = field(default_factory=dict)
-
-    def parameters(self) -> dict[str, str]:
-        return {"decided": json.dumps(asdict(self))}
-
-    @classmethod
-    def of(cls, parameters: Mapping[str, str]) -> RepairDecision:
-        """Parse the parameters of a record. Raises KeyError and ValueError."""
-        told: dict[str, Any] = json.loads(parameters["decided"])
-        try:
-            layout = Layout(**(told["layout"] | {"sudo": tuple(told["layout"]["sudo"])}))
-            told.update(layout=layout, cause=Cause(told["cause"]), argv=tuple(told["argv"]))
-            return cls(**told)
-        except (TypeError, AttributeError) as exc:
-            raise ValueError(f"what was decided cannot be read: {exc}") from exc
+    listed: bool = False  # a quorum lists the member whose manifest is copied back
+    chrony: str = ""  # its state, in words
+    stopped: bool = False  # chrony does not run
+    ours: tuple[Usage, ...] = ()  # superseded data on a full disk
+    largest: tuple[Usage, ...] = ()  # other folders there
+    secrets: Mapping[str, str] = field(default_factory=dict)  # of certificates to renew: name -> UID
+    latest: int = 0  # the operator's revision before that
+    guard: bool = False  # the quorum guard has to be turned off
+    overrides: Any = None  # the operator's previous ``unsupportedConfigOverrides``

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, NothingToDo
 from etcdtui.model.advice.next_step import advise_member
@@ -34,6 +34,7 @@ class RepairRequest:
     """Repair the cause of this member's trouble."""
 
     member_id: int
+    kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
         """Queries every host, which may take some seconds. Raises NotAllowed if there is no suitable repair,
@@ -77,20 +78,13 @@ class RepairRequest:
             if isinstance(exc, NotAllowed):
                 raise
             raise NotAllowed(f"{found.name} cannot be repaired now: {exc.message}", exc.hint) from exc
-        made = _procedure(context.new_id(KIND), view.name, decided, found.because)
+        made = build(context.new_id(KIND), view.name, decided, found.because)
         quorum = checks.spared(view, member_id, found.cause)
         return opening(replace(made, summary=(*made.summary, ("Quorum", _clause(quorum)))), view)
 
 
-def rebuild(kind: str, procedure_id: str, cluster: str, parameters: Mapping[str, str]) -> Procedure:
-    """Rebuild the procedure from its record. Raises KeyError and ValueError."""
-    if kind != KIND:
-        raise ValueError(f"{kind!r} repairs no member")
-    return _procedure(procedure_id, cluster, RepairDecision.of(parameters), ())
-
-
-def _procedure(
-    procedure_id: str, cluster: str, decided: RepairDecision, reasons: tuple[str, ...]
+def build(
+    procedure_id: str, cluster: str, decided: RepairDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
     steps: tuple[Step, ...] = repair_steps(decided)
     return Procedure(
@@ -98,11 +92,10 @@ def _procedure(
         procedure_id,
         cluster,
         f"Repair {decided.name} in {cluster}",
-        decided.parameters(),
+        decided,
         steps,
         reasons,
         summary=(("Cause", decided.what), ("Repair", _repair(steps))),
-        locks=True,
         noun="repair",
     )
 

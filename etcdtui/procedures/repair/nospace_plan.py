@@ -7,10 +7,8 @@ and can neither take the backup nor be locked.
 
 from __future__ import annotations
 
-import json
-from collections.abc import Mapping
-from dataclasses import asdict, dataclass, replace
-from typing import Any
+from dataclasses import dataclass, replace
+from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.etcd.commands import alarm_disarm, compact, get_at, put
@@ -21,6 +19,7 @@ from etcdtui.model.cluster.health import MemberHealth, judge
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.procedures.backup import plan as backup
+from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.debug_pods import reached
 from etcdtui.procedures.engine.procedure import (
@@ -61,21 +60,15 @@ class SpaceDecision:
     delete: tuple[str, ...]
     defect: str = ""  # known defect of this etcd version that makes a defragmentation risk data
     locks: bool = True  # False: SSH reaches no host
-
-    @classmethod
-    def of(cls, text: str) -> SpaceDecision:
-        """Parse the parameters of a record. Raises ValueError."""
-        try:
-            told: dict[str, Any] = json.loads(text)
-            told |= {key: tuple(v) for key, v in told.items() if isinstance(v, list)}
-            return cls(**told)
-        except (TypeError, AttributeError) as exc:
-            raise ValueError(f"what was decided cannot be read: {exc}") from exc
+    turns: tuple[defragment.Turn, ...] = ()
+    backup: BackupDecision | None = None  # offered first
 
 
 @dataclass(frozen=True, slots=True)
 class NospaceRequest:
     """Clear the alarm NOSPACE."""
+
+    kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
         return plan(context.view, context.cluster, procedure_id=context.new_id(KIND), now=context.now)
@@ -103,25 +96,16 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str, now: flo
         turns = defragment.turns_of(view, world, [row.member.id for row in voters])
     except EtcdTuiError as exc:
         raise NotAllowed(f"No host can run etcdctl: {exc.message}", exc.hint) from exc
-    offered: Mapping[str, str] = {}
+    decided = replace(decided, turns=turns)
     reasons = [f"Revisions below {grouped(decided.revision)} go; every key keeps its present value."]
     try:
-        offered = _plan_backup(view, world, procedure_id, now).parameters
+        decided = replace(decided, backup=_plan_backup(view, world, procedure_id, now).decided)
     except NotAllowed as exc:
         reasons += [f"No backup can be taken first: {exc.message}", _tell_last_backup(view)]
-    made = _procedure(procedure_id, view.name, decided, turns, offered, tuple(reasons))
+    made = build(procedure_id, view.name, decided, tuple(reasons))
     if rollout := next(list_rollouts(view), ""):
         return replace(made, summary=(*made.summary, ("Caution", f"{rollout} A member may restart")))
     return made
-
-
-def rebuild(kind: str, procedure_id: str, cluster: str, parameters: Mapping[str, str]) -> Procedure:
-    """Rebuild the procedure from its record. Raises KeyError and ValueError."""
-    if kind != KIND:
-        raise ValueError(f"{kind!r} frees no space")
-    offered = {k.removeprefix("backup "): v for k, v in parameters.items() if k.startswith("backup ")}
-    decided, turns = SpaceDecision.of(parameters["decided"]), defragment.read(parameters["turns"])
-    return _procedure(procedure_id, cluster, decided, turns, offered, ())
 
 
 def _find_ssh_hosts(view: ClusterView) -> tuple[HostView, ...]:
@@ -162,17 +146,13 @@ def _decide(view: ClusterView, world: ClusterAccess, rows: list[MemberHealth]) -
     )
 
 
-def _procedure(
-    procedure_id: str,
-    cluster: str,
-    decided: SpaceDecision,
-    turns: tuple[defragment.Turn, ...],
-    offered: Mapping[str, str],
-    reasons: tuple[str, ...],
+def build(
+    procedure_id: str, cluster: str, decided: SpaceDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    lacking = _list_lacking(decided, offered)
+    turns = decided.turns
+    lacking = _list_lacking(decided)
     steps = (
-        *backup_first(procedure_id, cluster, offered),
+        *backup_first(procedure_id, cluster, decided.backup),
         *_compact(decided, turns, lacking),
         *((_risk(cluster, decided),) if decided.defect else ()),
         *defragment.steps(turns, out_of_space=True),
@@ -180,11 +160,6 @@ def _procedure(
         _write(decided),
         defragment.summary_step(turns),
     )
-    parameters = {
-        "decided": json.dumps(asdict(decided)),
-        "turns": defragment.written(turns),
-        **{f"backup {key}": value for key, value in offered.items()},
-    }
     largest = max((turn.file for turn in turns), default=0)
     summary = (
         ("Alarm", f"{NOSPACE}: nothing can be written"),
@@ -198,23 +173,23 @@ def _procedure(
         procedure_id,
         cluster,
         title,
-        parameters,
+        decided,
         steps,
         reasons,
         summary,
-        locks=decided.locks,
+        lockless=not decided.locks,
         changed=lambda _, history: defragment.tell_progress(turns, history),
     )
 
 
-def _list_lacking(decided: SpaceDecision, offered: Mapping[str, str]) -> Labelled:
+def _list_lacking(decided: SpaceDecision) -> Labelled:
     """The safeguards that this run does without."""
     if not decided.locks:
         return (
             ("Backup", f"none: {NO_POD}"),
             ("Lock", "none is taken or seen: make sure that no other operator is at work"),
         )
-    return () if offered else (("Backup", "none can be taken now"),)
+    return () if decided.backup else (("Backup", "none can be taken now"),)
 
 
 def _compact(

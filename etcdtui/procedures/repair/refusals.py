@@ -9,8 +9,6 @@ from etcdtui.model.cluster.view import ClusterView
 
 def refuse_everywhere(view: ClusterView, what: str) -> None:
     """Raises NotAllowed; ``what`` is the clause about what is not done."""
-    if view.read_only:
-        raise NotAllowed(f"{view.name} is opened read-only: {what}.", "Open it without --read-only.")
     kept = keeper(view)
     if kept is not None:
         raise NotAllowed(f"{what[:1].upper()}{what[1:]}: {kept.why}.", kept.hint)

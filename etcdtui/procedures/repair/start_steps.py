@@ -89,7 +89,7 @@ def decide_manifest(world: ClusterAccess, probe: Probe, decided: RepairDecision)
         )
     listed = checks.in_member_list(decided)(world).allowed
     argv = scripts.put_back(decided.layout, source)
-    return replace(decided, argv=argv, source=source, platform={"listed": listed})
+    return replace(decided, argv=argv, source=source, listed=listed)
 
 
 def _find_installed_manifest(world: ClusterAccess, decided: RepairDecision) -> str:
@@ -109,7 +109,7 @@ def manifest_steps(decided: RepairDecision) -> tuple[Step, ...]:
         "Put it back",
         ("From", decided.source),
     )
-    if not decided.platform["listed"]:
+    if not decided.listed:
         prompt = (
             f"Make sure that no restore is running: {decided.name} would start with its old data. Type "
             f"{decided.name} to put its manifest back."
@@ -123,7 +123,7 @@ def manifest_steps(decided: RepairDecision) -> tuple[Step, ...]:
         "there; the file itself stays.",
         asked,
         "etcd's static pod manifest was copied back",
-        *((checks.in_member_list(decided),) if decided.platform["listed"] else ()),
+        *((checks.in_member_list(decided),) if decided.listed else ()),
     )
 
 

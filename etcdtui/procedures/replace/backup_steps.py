@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import replace
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.backup import plan as backup
+from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.engine.procedure import (
     Check,
     Gate,
@@ -25,19 +25,19 @@ REMIND = 300.0  # seconds between reminders of a step that waits for the user
 _PARTS = ("take", "verify", "bring", "prove", "manifest")  # and every "store …"
 
 
-def steps(procedure_id: str, cluster: str, parameters: Mapping[str, str]) -> tuple[Step, ...]:
-    """Optional steps that take a backup (none without ``parameters``), then the check for a fresh one."""
+def steps(procedure_id: str, cluster: str, decided: BackupDecision | None) -> tuple[Step, ...]:
+    """Optional steps that take a backup (none without ``decided``), then the check for a fresh one."""
     prompt = "Take a backup first? Without one, a failed replacement cannot be undone."
-    made = taken(procedure_id, cluster, parameters, prompt, done=fresh_backup) if parameters else ()
+    made = taken(procedure_id, cluster, decided, prompt, done=fresh_backup) if decided else ()
     return (*(replace(step, phase=BACKUP) for step in made), _proven())
 
 
 def taken(
-    procedure_id: str, cluster: str, parameters: Mapping[str, str], prompt: str, *, done: Check | None
+    procedure_id: str, cluster: str, decided: BackupDecision, prompt: str, *, done: Check | None
 ) -> tuple[Step, ...]:
-    """Optional steps of the backup planned in ``parameters``; ``prompt`` offers it,
+    """Optional steps of this backup; ``prompt`` offers it,
     unless the check ``done`` finds one."""
-    made = backup.rebuild(backup.KIND, procedure_id, cluster, parameters)
+    made = backup.build(procedure_id, cluster, decided)
     chosen = [s for s in made.steps if s.key in _PARTS or s.key.startswith("store ")]
     return tuple(_offered(s, prompt, done) if s.key == "take" else _only_if_taken(s) for s in chosen)
 

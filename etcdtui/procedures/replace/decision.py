@@ -2,21 +2,17 @@
 
 from __future__ import annotations
 
-import json
 import posixpath
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
 from etcdtui.model.members import Member
 from etcdtui.openshift.paths import Layout
+from etcdtui.procedures.backup.decision import BackupDecision
 
 MANIFEST = "etcd-pod.yaml"
-DECIDED = "decided"  # the parameter's name; for the second of several members "decided 2"
-OVERRIDES = "overrides"
-"""Parameter of runs that turn off the quorum guard: the operator's previous
-``unsupportedConfigOverrides``, as JSON."""
 
 
 class Case(StrEnum):
@@ -69,7 +65,7 @@ class Platform:
 
 @dataclass(frozen=True, slots=True)
 class ReplaceDecision:
-    """All decisions of a plan.
+    """All decisions about one member.
 
     ``members`` is the list at planning time; ``host`` is the member's host by its SSH name; ``stamp`` is part
     of the names of moved files; ``add`` is empty if the operator adds members. ``together`` lists all members
@@ -89,8 +85,6 @@ class ReplaceDecision:
     learner: bool = False  # the new member starts as a learner
     ailing: tuple[int, ...] = ()  # other failed voters, to be replaced later
     together: tuple[Member, ...] = ()
-    # parameters of a backup taken within this procedure
-    backup: Mapping[str, str] = field(default_factory=dict)
     beside: bool = False  # old data is kept beside etcd's folder; older records: inside it
 
     @property
@@ -165,50 +159,14 @@ class ReplaceDecision:
         new = [(self.target.name, url) for url in self.target.peer_urls]
         return ",".join(f"{name}={url}" for name, url in (*known, *new))
 
-    def parameters(self) -> dict[str, str]:
-        names = {"member": self.target.hex_id, "name": self.name, "case": self.case.value}
-        backup = {f"backup {key}": value for key, value in self.backup.items()}
-        return names | backup | {DECIDED: self.document}
+
+@dataclass(frozen=True, slots=True)
+class Replacement:
+    """The decisions for each member of one procedure, and the backup that it offers first."""
+
+    members: tuple[ReplaceDecision, ...]
+    backup: BackupDecision | None = None
 
     @property
-    def document(self) -> str:
-        """All fields except the backup, as JSON."""
-        document = asdict(self)
-        del document["backup"]
-        return json.dumps(document, sort_keys=True)
-
-    @classmethod
-    def of(cls, parameters: Mapping[str, str], key: str = DECIDED) -> ReplaceDecision:
-        """Parse the parameters of a record. Raises KeyError and ValueError."""
-        fields = json.loads(parameters[key])
-        backup = {key[7:]: value for key, value in parameters.items() if key.startswith("backup ")}
-        try:
-            platform = fields["platform"]
-            return cls(
-                cluster_id=int(fields["cluster_id"]),
-                target=_member(fields["target"]),
-                members=tuple(_member(one) for one in fields["members"]),
-                case=Case(fields["case"]),
-                stamp=str(fields["stamp"]),
-                host=str(fields["host"]),
-                layout=Layout(**(fields["layout"] | {"sudo": tuple(fields["layout"]["sudo"])})),
-                remove=_command(fields["remove"]),
-                platform=Platform(**(platform | {"rebuild": MachineReplacement(platform["rebuild"])})),
-                add=_command(fields["add"]),
-                learner=bool(fields["learner"]),
-                ailing=tuple(int(one) for one in fields["ailing"]),
-                together=tuple(_member(one) for one in fields.get("together", ())),
-                backup=backup,
-                beside=bool(fields.get("beside")),
-            )
-        except (TypeError, AttributeError) as exc:
-            raise ValueError(f"what was decided cannot be read: {exc}") from exc
-
-
-def _member(told: Mapping[str, Any]) -> Member:
-    made = Member(**told)
-    return replace(made, peer_urls=tuple(made.peer_urls), client_urls=tuple(made.client_urls))
-
-
-def _command(told: Mapping[str, Any]) -> Command:
-    return Command(str(told["host"]), tuple(str(word) for word in told["argv"]))
+    def overrides(self) -> Any:
+        return self.members[0].platform.overrides

@@ -6,18 +6,16 @@ hide it. Only the API knows a guard that somebody else turned off.
 
 from __future__ import annotations
 
-import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, ClassVar
 
-from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.procedures.engine.debug_pods import opening
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.reader import Entry, RunRecord
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.replace.decision import OVERRIDES
+from etcdtui.procedures.registry import read_decision
 from etcdtui.procedures.replace.operator_steps import GUARD_OFF, GUARD_ON, guard_on
 from etcdtui.procedures.states import StepState
 from etcdtui.text import age, clean
@@ -52,14 +50,18 @@ class GuardReminder:
 
 
 @dataclass(frozen=True, slots=True)
+class GuardDecision:
+    overrides: Any
+
+
+@dataclass(frozen=True, slots=True)
 class GuardRequest:
     """Turn the quorum guard on again."""
 
     debt: GuardReminder
+    kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
-        if context.cluster.read_only:
-            raise NotAllowed(f"{context.cluster.name} is opened read-only: nothing is put back.")
         made = plan(self.debt, procedure_id=context.new_id(KIND))
         return opening(made, context.view)
 
@@ -75,7 +77,8 @@ def owed(runs: Iterable[RunRecord]) -> tuple[GuardReminder, ...]:
         since = _open(run)
         if since is None or run.alive or any(_paid(other, since) for other in ordered if other is not run):
             continue
-        reminders.append(GuardReminder(run.id, run.cluster, run.title, str(run.who), since, _before(run)))
+        overrides = getattr(read_decision(run), "overrides", None)
+        reminders.append(GuardReminder(run.id, run.cluster, run.title, str(run.who), since, overrides))
     return tuple(reminders)
 
 
@@ -112,39 +115,19 @@ def _put_on(entry: Entry) -> bool:
     return entry.kind == "state" and entry.step == GUARD_ON and done
 
 
-def _before(run: RunRecord) -> Any:
-    """The overrides before the guard was turned off."""
-    told = run.parameters
-    try:
-        if OVERRIDES in told:
-            return json.loads(told[OVERRIDES])
-        # Records of replacements, and older ones of restores, store it with the decisions.
-        return json.loads(told.get("decided") or "{}").get("platform", {}).get("overrides")
-    except (ValueError, AttributeError):
-        return None
-
-
 def plan(debt: GuardReminder, *, procedure_id: str) -> Procedure:
     """Turn the guard on again."""
-    return _procedure(procedure_id, debt.cluster, debt.overrides)
+    return build(procedure_id, debt.cluster, GuardDecision(debt.overrides))
 
 
-def rebuild(kind: str, procedure_id: str, cluster: str, parameters: Mapping[str, str]) -> Procedure:
-    """Rebuild the procedure from its record. Raises KeyError and ValueError."""
-    if kind != KIND:
-        raise ValueError(f"{kind!r} is no reminder of the quorum guard")
-    return _procedure(procedure_id, cluster, json.loads(parameters[OVERRIDES]))
-
-
-def _procedure(procedure_id: str, cluster: str, overrides: Any) -> Procedure:
+def build(procedure_id: str, cluster: str, decided: GuardDecision) -> Procedure:
     return Procedure(
         KIND,
         procedure_id,
         cluster,
         f"Turn on the quorum guard of {cluster}",
-        {OVERRIDES: json.dumps(overrides)},
-        (guard_on(overrides),),
-        locks=True,
+        decided,
+        (guard_on(decided.overrides),),
         summary=(("Why", "without it, a rollout can break quorum"),),
         action="Turn on",
     )

@@ -7,8 +7,9 @@ by itself (operator, Machine API, machine set).
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
+from typing import ClassVar
 
 from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
 from etcdtui.etcd.commands import ClientAccess, member_add, member_remove
@@ -19,6 +20,7 @@ from etcdtui.model.cluster.surplus_member import surplus
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.members import Member
 from etcdtui.procedures.backup import plan as backup
+from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.debug_pods import opening, reached
 from etcdtui.procedures.engine.procedure import (
@@ -34,12 +36,12 @@ from etcdtui.procedures.move_aside import data_leaves
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.replace import backup_steps, checks, machine_steps, operator_steps, rejoin_steps
 from etcdtui.procedures.replace.decision import (
-    DECIDED,
     Case,
     Command,
     MachineReplacement,
     Platform,
     ReplaceDecision,
+    Replacement,
 )
 from etcdtui.procedures.replace.judgement import Judgement, Standing
 from etcdtui.procedures.replace.reasons import summary, why, why_together
@@ -60,6 +62,7 @@ class ReplaceRequest:
 
     member_id: int
     marked: Sequence[int] = ()
+    kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
         for run in context.runs():
@@ -94,7 +97,7 @@ def plan(
         *why_together(all_of_them),
         *unoffered,
     )
-    made = _procedure(procedure_id, view.name, all_of_them, offered, reasons)
+    made = build(procedure_id, view.name, Replacement(all_of_them, offered), reasons)
     return replace(
         made,
         warning=_warning([d.name for d in all_of_them], [judged, *others]),
@@ -111,15 +114,6 @@ def _warning(names: Sequence[str], judgements: Sequence[Judgement]) -> str:
     (_, first), *rest = against
     also = f" Also diagnose {listed([name for name, _ in rest])} first (enter on its row)." if rest else ""
     return f"{first}{also}"
-
-
-def rebuild(kind: str, procedure_id: str, cluster: str, parameters: Mapping[str, str]) -> Procedure:
-    """Rebuild the procedure from its record. Raises KeyError and ValueError."""
-    if kind != KIND:
-        raise ValueError(f"{kind!r} is no replacement")
-    first = ReplaceDecision.of(parameters)
-    more = [ReplaceDecision.of(parameters, _numbered(DECIDED, n)) for n in range(1, len(first.together))]
-    return _procedure(procedure_id, cluster, (first, *more), first.backup, ())
 
 
 def _chosen(
@@ -247,27 +241,22 @@ def _objects(world: ClusterAccess) -> KubernetesApi | None:
 
 def _backup(
     view: ClusterView, world: ClusterAccess, procedure_id: str, now: float
-) -> tuple[Mapping[str, str], tuple[str, ...]]:
-    """Parameters of a backup within this procedure, or the reason why none is possible."""
+) -> tuple[BackupDecision | None, tuple[str, ...]]:
+    """A backup within this procedure, or the reason why none is possible."""
     try:
         made = backup.plan(view, world.layout_of, world.backup_locations, procedure_id=procedure_id, now=now)
     except NotAllowed as exc:
-        return {}, (f"No backup can be taken now: {exc.message}",)
-    return made.parameters, ()
+        return None, (f"No backup can be taken now: {exc.message}",)
+    return made.decided, ()
 
 
-def _procedure(
-    procedure_id: str,
-    cluster: str,
-    all_of_them: Sequence[ReplaceDecision],
-    offered: Mapping[str, str],
-    reasons: tuple[str, ...],
-) -> Procedure:
+def build(procedure_id: str, cluster: str, decided: Replacement, reasons: tuple[str, ...] = ()) -> Procedure:
+    all_of_them = decided.members
     first, last = all_of_them[0], all_of_them[-1]
     guard = first.platform.operator and first.platform.guard
     steps = (
         _state(first),
-        *backup_steps.steps(procedure_id, cluster, offered),
+        *backup_steps.steps(procedure_id, cluster, decided.backup),
         *_named(0, first, _out(first, (operator_steps.guard_off(),) if guard else ()), OUT),
         *(step for n, d in enumerate(all_of_them[1:], 1) for step in _named(n, d, _out(d), OUT)),
         *(step for n, d in enumerate(all_of_them) for step in _named(n, d, _in(d), IN)),
@@ -275,15 +264,10 @@ def _procedure(
         *rejoin_steps.health_steps(last),
         report_step(all_of_them),
     )
-    parameters = first.parameters() | {f"backup {key}": value for key, value in offered.items()}
-    if len(all_of_them) > 1:
-        parameters["together"] = " ".join(d.target.hex_id for d in all_of_them)
-    parameters |= {_numbered(DECIDED, n): d.document for n, d in enumerate(all_of_them) if n}
     verb = "Remove" if first.only_removed else "Replace"
     title = f"{verb} {listed([d.name for d in all_of_them])} in {cluster}"
     return Procedure(
-        *(KIND, procedure_id, cluster, title, parameters, steps, reasons),
-        locks=True,
+        *(KIND, procedure_id, cluster, title, decided, steps, reasons),
         action=verb,
         noun="removal" if first.only_removed else "replacement",
     )

@@ -8,13 +8,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
+from etcdtui.errors import NotAllowed
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.history import RunHistory, history_of
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.kinds import RESTORES
-from etcdtui.procedures.registry import DAMAGED, rebuild_of
+from etcdtui.procedures.registry import rebuild
 from etcdtui.procedures.restore.decision import UNDOING
 from etcdtui.procedures.states import Ending
 from etcdtui.text import listed
@@ -67,8 +68,8 @@ def lines(run: RunRecord, *, read_only: bool = False) -> list[str]:
 
 
 def reporting(made: Procedure) -> Procedure:
-    """Make a procedure lock the hosts, and report its changes if it ends early."""
-    return replace(made, locks=True, changed=in_short)
+    """Make a procedure report its changes if it ends early."""
+    return replace(made, changed=in_short)
 
 
 def in_short(made: Procedure, history: RunHistory) -> str:
@@ -103,11 +104,7 @@ def _to_undo(found: Iterable[Change]) -> bool:
 
 def _changes(run: RunRecord) -> tuple[Change, ...] | None:
     """None if the plan cannot be rebuilt from its record."""
-    rebuild = rebuild_of(run.kind) if run.kind in KINDS else None
-    if rebuild is None:
-        return ()
     try:
-        made = rebuild(run.kind, run.id, run.cluster, run.parameters)
-    except DAMAGED:
+        return rebuild(run).changes_in(history_of(run.entries)) if run.kind in KINDS else ()
+    except NotAllowed:
         return None
-    return made.changes_in(history_of(run.entries))

@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import json
 import posixpath
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass
-from typing import Any, Final
+from dataclasses import dataclass
 
 from etcdtui.model.backups.file_names import folder_name
 from etcdtui.model.backups.manifest import File
 from etcdtui.openshift import releases
 from etcdtui.openshift.paths import Layout
-from etcdtui.procedures.replace.decision import OVERRIDES
 
 QUORUM = "quorum-restore"
 """Kind of the procedures with a QuorumDecision."""
@@ -108,16 +105,6 @@ class FreshBackup:
     why: str = ""
 
 
-# Field names in stored records, unchanged since the first format.
-_STORED: Final = {
-    "moved_manifests": "stopped",
-    "moved_data": "kept",
-    "highest_revision": "seen",
-    "etcd_only": "alone",
-    "waiting_pods": "waits",
-}
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RestoreTargets:
     """Hosts and paths that every kind of restore decides.
@@ -144,6 +131,10 @@ class RestoreTargets:
     guard: bool = False  # the quorum guard has to be turned off
     etcd_only: bool = False
     beside: tuple[str, ...] = ()
+
+    @property
+    def overrides(self) -> Mapping[str, str]:
+        return OTHERS
 
     @property
     def reached(self) -> tuple[Master, ...]:
@@ -222,17 +213,6 @@ class RestoreTargets:
         """The new location of another host's data."""
         return master.layout.old_data(f"restore-{self.stamp}", within=master.host not in self.beside)
 
-    def parameters(self) -> dict[str, str]:
-        """All fields, for the record."""
-        document = {_STORED.get(name, name): value for name, value in asdict(self).items()}
-        if not self.beside:  # as in older records
-            del document["beside"]
-        return {
-            "host": self.recovery.host,
-            "decided": json.dumps(document, sort_keys=True),
-            OVERRIDES: json.dumps(OTHERS),
-        }
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RestoreDecision(RestoreTargets):
@@ -278,22 +258,6 @@ class RestoreDecision(RestoreTargets):
         """The phrase to type at the gate: the cluster, and the backup's time."""
         return f"{self.named} {self.backup.when}"
 
-    def parameters(self) -> dict[str, str]:
-        return {"backup": self.backup.stamp, **RestoreTargets.parameters(self)}
-
-    @classmethod
-    def of(cls, parameters: Mapping[str, str]) -> RestoreDecision:
-        """Parse the parameters of a record. Raises KeyError and ValueError."""
-        told = json.loads(parameters["decided"])
-        try:
-            chosen = told.pop("backup")
-            files = {name: File(**chosen[name]) for name in ("snapshot", "resources")}
-            fresh, stores = FreshBackup(**told.pop("fresh", {})), tuple(told.pop("stores", ()))
-            backup = ChosenBackup(**(chosen | files))
-            return cls(**hosts_in(told), backup=backup, fresh=fresh, stores=stores)
-        except (TypeError, AttributeError) as exc:
-            raise ValueError(f"what was decided cannot be read: {exc}") from exc
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class QuorumDecision(RestoreTargets):
@@ -318,54 +282,3 @@ class QuorumDecision(RestoreTargets):
     @property
     def phrase(self) -> str:
         return f"{self.named} goes on from {self.recovery.host}"
-
-    @classmethod
-    def of(cls, parameters: Mapping[str, str]) -> QuorumDecision:
-        """Parse the parameters of a record. Raises KeyError and ValueError."""
-        try:
-            return cls(**hosts_in(json.loads(parameters["decided"])))
-        except (TypeError, AttributeError) as exc:
-            raise ValueError(f"what was decided cannot be read: {exc}") from exc
-
-
-def decided_by(kind: str, parameters: Mapping[str, str]) -> RestoreTargets:
-    """The decisions of a restore of that kind. Raises KeyError and ValueError."""
-    return (QuorumDecision if kind == QUORUM else RestoreDecision).of(parameters)
-
-
-def same_restore(one: Mapping[str, str], other: Mapping[str, str]) -> bool:
-    """Whether two runs belong to the same restore, by their parameters.
-
-    The stamp decides, because it names every file that a restore moves. The other decisions are written
-    differently by each version.
-    """
-    stamp = _stamp_in(one)
-    return stamp is not None and stamp == _stamp_in(other)
-
-
-def _stamp_in(parameters: Mapping[str, str]) -> str | None:
-    try:
-        return str(json.loads(parameters["decided"])["stamp"])
-    except (KeyError, TypeError, ValueError):
-        return None
-
-
-def hosts_in(record: dict[str, Any]) -> dict[str, Any]:
-    """The common fields of every restore's record. Raises KeyError, ValueError and TypeError."""
-    for former in ("platform", "watches"):  # fields of older records
-        record.pop(former, None)
-    fields = {stored: name for name, stored in _STORED.items()}
-    record = {fields.get(name, name): value for name, value in record.items()}
-    record["lost"] = record["lost"].removeprefix("Lost is ")  # a whole sentence in older records
-    return record | {
-        "recovery": _master(record["recovery"]),
-        "others": tuple(_master(one) for one in record["others"]),
-        "waiting_pods": tuple(record["waiting_pods"]),
-        "accept": tuple(Acceptance(**one) for one in record["accept"]),
-        "beside": tuple(record.get("beside", ())),
-    }
-
-
-def _master(told: Mapping[str, Any]) -> Master:
-    layout = Layout(**(told["layout"] | {"sudo": tuple(told["layout"]["sudo"])}))
-    return Master(**{**told, "layout": layout})

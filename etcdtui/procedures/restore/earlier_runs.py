@@ -7,8 +7,9 @@ from collections.abc import Iterable
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.kinds import RESTORES
+from etcdtui.procedures.registry import read_decision
 from etcdtui.procedures.restore.change_report import KINDS, to_put_back
-from etcdtui.procedures.restore.decision import UNDOING, same_restore
+from etcdtui.procedures.restore.decision import UNDOING
 from etcdtui.procedures.states import Ending
 from etcdtui.text import age, clean
 
@@ -31,17 +32,15 @@ def refuse_second(runs: Iterable[RunRecord]) -> None:
 def newest_to_undo(runs: Iterable[RunRecord]) -> RunRecord | None:
     """The newest restore with moved files that was not undone."""
     known = list(runs)
-    undone = [run.parameters for run in known if run.kind == UNDOING and run.ending is Ending.DONE]
-    return next(
-        (
-            run
-            for run in known
-            if run.kind in RESTORES
-            and not any(same_restore(one, run.parameters) for one in undone)
-            and to_put_back(run)
-        ),
-        None,
-    )
+    undone = {_read_stamp(run) for run in known if run.kind == UNDOING and run.ending is Ending.DONE}
+    restores = (run for run in known if run.kind in RESTORES)
+    return next((run for run in restores if to_put_back(run) and _read_stamp(run) not in undone), None)
+
+
+def _read_stamp(run: RunRecord) -> str:
+    """The stamp names every file that a restore moves, so it ties an undo to its restore."""
+    decided = read_decision(run)
+    return decided.stamp if decided else run.id
 
 
 def refuse_undone(restore: RunRecord, runs: Iterable[RunRecord], now: float) -> None:
@@ -49,7 +48,7 @@ def refuse_undone(restore: RunRecord, runs: Iterable[RunRecord], now: float) -> 
     undone, whose script has put other data where this one kept its own."""
     known = list(runs)
     for run in known:
-        if run.kind != UNDOING or not same_restore(run.parameters, restore.parameters):
+        if run.kind != UNDOING or _read_stamp(run) != _read_stamp(restore):
             continue
         if run.ending is Ending.DONE:
             ago = age(now - run.last)

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.restore import Advice, Need, advise, needs_ssh
@@ -38,6 +39,7 @@ class RestoreRequest:
     looked: Survey
     backup: str | None = None
     host: str | None = None
+    kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
         refuse_second(context.runs())
@@ -115,14 +117,7 @@ def plan(
         beside=tuple(h.name for h in view.hosts if data_leaves(view, h.name)),
     )
     advice = advise(view, looked.survivors, (chosen_backup,), looked.quorum_hosts)
-    return replace(_procedure(procedure_id, decided, (*reasons, raising)), warning=not_needed(advice))
-
-
-def rebuild(kind: str, procedure_id: str, cluster: str, parameters: Mapping[str, str]) -> Procedure:
-    """Rebuild the procedure from its record. Raises KeyError and ValueError."""
-    if kind != KIND:
-        raise ValueError(f"{kind!r} is no restore")
-    return _procedure(procedure_id, RestoreDecision.of(parameters), ())
+    return replace(build(procedure_id, view.name, decided, (*reasons, raising)), warning=not_needed(advice))
 
 
 def not_needed(advice: Advice) -> str:
@@ -130,11 +125,6 @@ def not_needed(advice: Advice) -> str:
     if advice.need is Need.YES:
         return ""
     return " ".join((advice.reason, *(f"{way.title}." for way in advice.ways[:1])))
-
-
-def decided_of(procedure: Procedure) -> RestoreDecision:
-    """The decisions of a plan of this kind."""
-    return RestoreDecision.of(procedure.parameters)
 
 
 def refuse_kept(view: ClusterView, pacemaker: bool) -> None:
@@ -166,10 +156,6 @@ def _newest(host: HostView, layout: Layout) -> str:
 
 def refuse_restoring(view: ClusterView, pacemaker: bool) -> None:
     """Raises NotAllowed if no restore of any kind can be planned."""
-    if view.read_only:
-        raise NotAllowed(
-            f"{view.name} is opened read-only: nothing is restored.", "Open it without --read-only."
-        )
     refuse_kept(view, pacemaker)
     said = needs_ssh(view)
     if said:  # a host would become unreachable once its API server stops
@@ -199,7 +185,9 @@ def refuse_unlisted(looked: Survey, host: HostView) -> None:
         )
 
 
-def _procedure(procedure_id: str, decided: RestoreDecision, reasons: tuple[str, ...]) -> Procedure:
+def build(
+    procedure_id: str, cluster: str, decided: RestoreDecision, reasons: tuple[str, ...] = ()
+) -> Procedure:
     recovery, backup = decided.recovery.host, decided.backup
     title = f"Restore {decided.named} from the backup of {backup.when} on {recovery}"
     basis = ("Backup", f"{backup.when}, verified, revision {grouped(backup.revision)}")

@@ -5,8 +5,8 @@ By the host's own quorum-restore.sh, which came with OpenShift 4.18.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.restore import advise
@@ -44,6 +44,7 @@ class QuorumRequest:
 
     looked: Survey
     host: str | None = None
+    kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
         """Raises NotAllowed, also if there is a quorum, or no quorum-restore.sh."""
@@ -103,14 +104,7 @@ def plan(
         beside=tuple(h.name for h in view.hosts if data_leaves(view, h.name)),
     )
     advice = advise(view, looked.survivors, view.known_backups, looked.quorum_hosts)
-    return replace(_procedure(procedure_id, decided, reasons), warning=not_needed(advice))
-
-
-def rebuild(kind: str, procedure_id: str, cluster: str, parameters: Mapping[str, str]) -> Procedure:
-    """Rebuild the procedure from its record. Raises KeyError and ValueError."""
-    if kind != KIND:
-        raise ValueError(f"{kind!r} is no quorum restore")
-    return _procedure(procedure_id, QuorumDecision.of(parameters), ())
+    return replace(build(procedure_id, view.name, decided, reasons), warning=not_needed(advice))
 
 
 # -- decisions
@@ -183,7 +177,9 @@ def _lost(looked: Survey, survivor: Survivor) -> tuple[str, tuple[Acceptance, ..
     return " and ".join(losses) or f"nothing: {survivor.name} has the newest data", tuple(accept)
 
 
-def _procedure(procedure_id: str, decided: QuorumDecision, reasons: tuple[str, ...]) -> Procedure:
+def build(
+    procedure_id: str, cluster: str, decided: QuorumDecision, reasons: tuple[str, ...] = ()
+) -> Procedure:
     recovery = decided.recovery.host
     title = f"Restore the quorum of {decided.named} on {recovery}"
     basis = ("Data", f"that of {recovery}, revision {grouped(decided.revision)}")

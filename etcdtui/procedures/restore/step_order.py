@@ -79,7 +79,7 @@ def restoring(
     down = f"etcd and the API of {decided.cluster}, until {decided.recovery.host} answers"
     return reporting(
         Procedure(
-            *(kind, procedure_id, decided.cluster, title, decided.parameters(), steps, reasons),
+            *(kind, procedure_id, decided.cluster, title, decided, steps, reasons),
             summary=(("Lost", decided.lost), basis, ("Down", down)),
             left=missing(decided),
             action="Start",

@@ -11,7 +11,6 @@ from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.restore import Advice
 from etcdtui.procedures.engine.phases import phases_of
 from etcdtui.procedures.engine.procedure import Procedure, Step
-from etcdtui.procedures.restore.decision import RestoreTargets, decided_by
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import age, clean, counted
 
@@ -106,11 +105,6 @@ def whole(made: Procedure, advice: Advice) -> Iterator[TextLine]:
     yield TextLine()
     yield TextLine("Steps", LineKind.HEADING)
     yield from step_lines(made)
-
-
-def decided_of(made: Procedure) -> RestoreTargets:
-    """The decisions of either kind of restore."""
-    return decided_by(made.kind, made.parameters)
 
 
 def total(made: Procedure) -> float:

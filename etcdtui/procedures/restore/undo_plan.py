@@ -5,9 +5,9 @@ Offered as long as they exist, whatever state the restore had reached.
 
 from __future__ import annotations
 
-import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.view import ClusterView
@@ -19,8 +19,9 @@ from etcdtui.procedures.journal.reader import Entry, RunRecord
 from etcdtui.procedures.kinds import RESTORES
 from etcdtui.procedures.move_aside import data_leaves
 from etcdtui.procedures.planning import PlanContext
+from etcdtui.procedures.registry import rebuild
 from etcdtui.procedures.restore.change_report import reporting
-from etcdtui.procedures.restore.decision import UNDOING, RestoreTargets, decided_by
+from etcdtui.procedures.restore.decision import UNDOING, QuorumDecision, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.earlier_runs import refuse_undone
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP
 from etcdtui.procedures.restore.step_order import steps_of
@@ -35,18 +36,36 @@ _BESIDE = "Stop etcd there and remove the member, then plan this again."
 
 
 @dataclass(frozen=True, slots=True)
+class UndoDecision:
+    """The undo, and the decision of the restore that it undoes: of one kind or the other."""
+
+    undo: Undo
+    restore: RestoreDecision | None = None
+    quorum: QuorumDecision | None = None
+
+    @property
+    def before(self) -> RestoreTargets:
+        if (before := self.restore or self.quorum) is None:
+            raise ValueError("it names no restore")
+        return before
+
+    @property
+    def stamp(self) -> str:
+        return self.before.stamp
+
+
+@dataclass(frozen=True, slots=True)
 class UndoRequest:
     """Undo a restore. ``abandon``: abandon it first if it is unfinished, which may take some seconds."""
 
     run_id: str
     abandon: bool = False
+    kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
         """Raises JournalError, NotAllowed."""
         cluster, journal, now = context.cluster, context.journal, context.now
         run = journal.read(self.run_id)
-        if cluster.read_only:
-            raise NotAllowed(f"{cluster.name} is opened read-only: nothing is put back.")
         refuse_undone(run, context.runs(), now)
         abandons = self.abandon and (run.resumable or run.retriable)
         recorded_run = run
@@ -85,13 +104,7 @@ def plan(
             f"“{clean(run.title)}” is not finished, and holds the lock of the cluster.",
             "Abandon it first, with that reason.",
         )
-    try:
-        decided = decided_by(run.kind, run.parameters)
-    except (KeyError, ValueError) as exc:
-        raise NotAllowed(
-            f"The record of “{clean(run.title)}” does not hold what is needed: {exc}.",
-            "Look at the hosts yourself.",
-        ) from exc
+    decided: RestoreDecision | QuorumDecision = rebuild(run).decided
     steps, history = steps_of(decided), history_of(run.entries)
     if not _has_moved(steps, history):
         raise NotAllowed(f"“{clean(run.title)}” has stopped and moved nothing: there is nothing to undo.")
@@ -109,7 +122,9 @@ def plan(
         beside = no_second_cluster(decided, undo, view)
         if not beside.allowed:
             raise NotAllowed(beside.reason, _BESIDE)
-    return _procedure(procedure_id, decided, undo)
+    if isinstance(decided, QuorumDecision):
+        return build(procedure_id, run.cluster, UndoDecision(undo, quorum=decided))
+    return build(procedure_id, run.cluster, UndoDecision(undo, decided))
 
 
 def _has_moved(steps: Sequence[Step], history: RunHistory) -> bool:
@@ -133,7 +148,6 @@ def _decide(
     bare = {step.host for step in done if history.of(step.key).facts.get("no_data") is True}
     return Undo(
         stamp,
-        run.kind,
         history.of(SCRIPT_STEP).begun,
         max(began, default=0.0),
         unended(run.entries),
@@ -142,17 +156,8 @@ def _decide(
     )
 
 
-def rebuild(kind: str, procedure_id: str, cluster: str, parameters: Mapping[str, str]) -> Procedure:
-    """Rebuild the procedure from its record. Raises KeyError and ValueError."""
-    if kind != KIND:
-        raise ValueError(f"{kind!r} is no way back")
-    undo = Undo.of(json.loads(parameters["undo"]))
-    return _procedure(procedure_id, decided_by(undo.kind, parameters), undo)
-
-
-def _procedure(procedure_id: str, before: RestoreTargets, undo: Undo) -> Procedure:
-    """``before`` holds the restore's decisions."""
-    parameters = before.parameters() | {"undo": undo.parameter()}
+def build(procedure_id: str, cluster: str, decided: UndoDecision) -> Procedure:
+    before, undo = decided.before, decided.undo
     reasons = (
         "What the restore made is moved away, not deleted.",
         "Files that the script unpacked for the static pods stay: they are of the same release.",
@@ -165,7 +170,7 @@ def _procedure(procedure_id: str, before: RestoreTargets, undo: Undo) -> Procedu
     steps = undo_steps(before, undo)
     return reporting(
         Procedure(
-            *(KIND, procedure_id, before.cluster, f"Undo {before.what}", parameters, steps, reasons),
+            *(KIND, procedure_id, before.cluster, f"Undo {before.what}", decided, steps, reasons),
             summary=summary,
         )
     )

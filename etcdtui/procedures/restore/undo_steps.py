@@ -6,11 +6,9 @@ made are moved away first.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from itertools import chain
-from typing import Any
 from urllib.parse import urlsplit
 
 from etcdtui.model.cluster.health import judge
@@ -34,7 +32,6 @@ from etcdtui.text import age, clean, listed
 
 MAKES_ROOM = "The old data returns to its place."
 BACK_WITHIN = 600.0  # seconds for etcd to regain its quorum
-_RESTORE = "restore"
 
 Places = Mapping[tuple[str, str], tuple[str, ...]]
 """Host and original path -> where the file may be, the most likely place first."""
@@ -50,30 +47,11 @@ class Undo:
     """
 
     stamp: str
-    kind: str
     ran: bool
     since: float = 0.0
     open: tuple[UnfinishedJob, ...] = ()
     bare: tuple[str, ...] = ()
     beside: tuple[str, ...] | None = None
-
-    def parameter(self) -> str:
-        told = {"stamp": self.stamp, "kind": self.kind, "ran": self.ran, "since": self.since}
-        jobs = [one.parameters() for one in self.open]
-        return json.dumps(told | {"open": jobs, "bare": list(self.bare), "beside": self.beside})
-
-    @classmethod
-    def of(cls, told: Mapping[str, Any]) -> Undo:
-        """Parse the parameters of a record. Raises KeyError and ValueError."""
-        return cls(
-            str(told["stamp"]),
-            str(told.get("kind", _RESTORE)),
-            bool(told["ran"]),
-            float(told.get("since", 0.0)),
-            tuple(UnfinishedJob.of(one) for one in told.get("open", ())),
-            tuple(map(str, told.get("bare", ()))),
-            None if told.get("beside") is None else tuple(map(str, told["beside"])),
-        )
 
 
 def stopped_hosts(before: RestoreTargets) -> tuple[Master, ...]:

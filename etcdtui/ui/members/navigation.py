@@ -145,8 +145,8 @@ class MemberActions(BaseApp):
             return  # it is no member any more, which was said
 
         def tell_waiting(made: Procedure) -> Procedure:
-            taken = made.parameters.get("together", "").split()
-            hint = waiting((marks[0], *(mark for mark in marks[1:] if f"{mark.member_id:x}" not in taken)))
+            taken = {decided.target.id for decided in made.decided.members}
+            hint = waiting((marks[0], *(mark for mark in marks[1:] if mark.member_id not in taken)))
             return replace(made, reasons=(*made.reasons, hint)) if hint else made
 
         ids = tuple(mark.member_id for mark in marks)

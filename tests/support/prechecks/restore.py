@@ -328,7 +328,7 @@ class Undo(Restore):
         file = moved(self.decision.recovery, "/etc/file", "/etc/file.old", what="a file")
         self.hosts["masternode1"].paths[file.kept] = OLD
         unfinished = (UnfinishedJob("restore", "masternode1", JOB),)
-        undo = undo_steps.Undo("20260921-160000", "restore", True, NOW - 600, unfinished, beside=())
+        undo = undo_steps.Undo("20260921-160000", True, NOW - 600, unfinished, beside=())
         with patch.object(undo_steps, "steps_of", return_value=(*self.steps, command_step(changes=(file,)))):
             self.steps = undo_steps.undo_steps(self.decision, undo)
 

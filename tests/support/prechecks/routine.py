@@ -26,6 +26,13 @@ def elect_third_member(scene: Scene) -> None:
         scene.set_endpoint(endpoint(n, status=Reading(status(n, leader_id=member(3).id), NOW)))
 
 
+def replace_heir(scene: Scene) -> None:
+    listed = scene.world.shown.members
+    members = (member(1), member(2, id=0xB2), member(3))
+    scene.change_view(members=replace(listed, value=replace(listed.value, members=members)))
+    scene.set_endpoint(endpoint(2, status=Reading(status(2, member_id=0xB2), NOW)))
+
+
 def fail_third_member(scene: Scene) -> None:
     scene.set_endpoint(gone(3))
 
@@ -45,7 +52,7 @@ def mount_data_folder(scene: Scene) -> None:
 LEADERSHIP = {"move": (elect_third_member, fail_second_member, make_read_only)}
 MAINTENANCE = {
     "check": (fail_third_member,),
-    "move": (fail_third_member, make_read_only),
+    "move": (fail_third_member, replace_heir),
     "down": (fail_third_member,),
 }
 BACKUP = {"check": (fail_own_member, revoke_sudo), "take": (fail_own_member, revoke_sudo)}

@@ -17,7 +17,7 @@ from etcdtui.errors import ConfigError, NotAllowed, NothingToDo
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
 from etcdtui.procedures.repair.member_plan import RepairRequest
-from tests.procedures import CONFIRM, check_step, command_step
+from tests.procedures import CONFIRM, Decision, check_step, command_step
 from tests.unit.model.diagnosis.test_examination import ONE_DEAD
 from tests.views import healthy
 
@@ -26,7 +26,7 @@ MADE = Procedure(
     "repair-1",
     "prod",
     "Repair masternode3 in prod",
-    {},
+    Decision(),
     (
         command_step(gate=CONFIRM),
         check_step(key="a", title="Look", phase="Take a backup"),

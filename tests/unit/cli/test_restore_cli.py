@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, cast
 
@@ -115,7 +116,7 @@ def test_a_second_restore_waits_until_the_first_one_is_dealt_with(tmp_path: Path
         operations.plan(RestoreRequest(stands()))
     with pytest.raises(NotAllowed, match="is not finished, and holds"):
         operations.plan(UndoRequest(made.id))
-    world.read_only = True  # type: ignore[attr-defined]
+    world.shown = replace(world.shown, read_only=True)
     with pytest.raises(NotAllowed, match="read-only"):
         operations.plan(UndoRequest(made.id))
 

@@ -131,7 +131,7 @@ def test_a_gate_for_people_alone_is_never_passed(tmp_path: Path) -> None:
 
 
 def of_people(plan: Procedure) -> Procedure:
-    return replace(plan, kind="restore")
+    return replace(plan, kind="restore", lockless=True)
 
 
 @pytest.mark.parametrize("yes_", [True, False])

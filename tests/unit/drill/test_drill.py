@@ -27,6 +27,7 @@ from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.text import clean
+from tests.procedures import Decision
 
 SAME = Keys(3000, 0, 0, "abcdef0123456789")
 WELL = State(3, 3, keys=SAME)
@@ -301,7 +302,7 @@ def test_the_journal_becomes_deeds(tmp_path: Path) -> None:
     steps = (Step("backup", "A backup", "why"), Step("hash", "Same keys", "why"), Step("go", "Go", "why"))
 
     def run(name: str, at: float, *entries: Mapping[str, str], ending: str = "") -> None:
-        made = Procedure("replace", name, "lab", f"Replace {name}", {}, steps)
+        made = Procedure("replace", name, "lab", f"Replace {name}", Decision(), steps)
         written, _ = journal.begin(made, at)
         for entry in entries:
             facts = {name: fact for name, fact in entry.items() if name not in ("kind", "step")}

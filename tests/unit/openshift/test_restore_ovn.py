@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from dataclasses import replace
 from typing import Any, cast
 
@@ -13,13 +12,13 @@ from etcdtui.etcd.commands import ClientAccess
 from etcdtui.openshift import ovn
 from etcdtui.openshift import releases as eras
 from etcdtui.procedures.engine.procedure import LocalWork, ManualTask, Reporter, Step, StepContext
-from etcdtui.procedures.restore import plan as restore
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps import check_etcd as restore_etcd
 from etcdtui.procedures.restore.steps import restart_ovn as restore_ovn
 from etcdtui.procedures.restore.steps.restart_ovn import ovn_steps
 from etcdtui.procedures.states import GateKind
 from tests.procedures import FakeRunner, FakeWorld
+from tests.support.records import rebuild_from_record
 from tests.unit.procedures.restore.test_restore_plan import looked, placed, plan
 from tests.unit.procedures.restore.test_restore_steps import Quiet
 from tests.views import healthy
@@ -29,7 +28,7 @@ BEFORE, AFTER = "2026-09-01T00:00:00Z", "2026-12-01T00:00:00Z"
 
 
 def decided(**changes: object) -> RestoreDecision:
-    told = restore.decided_of(plan(looked(placed())))
+    told = plan(looked(placed())).decided
     base = replace(told, ovn="4.14 to 4.17", api=True, backup=replace(told.backup, taken=TAKEN))
     return replace(base, **changes)  # type: ignore[arg-type]
 
@@ -102,21 +101,17 @@ def test_the_release_tells_what_the_documents_ask_for(
 
 def test_it_comes_once_the_single_etcd_runs_and_before_others_join() -> None:
     made = plan(looked(placed()))
-    assert restore.decided_of(made).ovn == eras.Ovn.PER_NODE
+    assert made.decided.ovn == eras.Ovn.PER_NODE
     keys = [one.key for one in made.steps]
     ovn_keys = [key for key in keys if key.startswith("ovn")]
-    recovery, *others = (restore.decided_of(made).recovery, *restore.decided_of(made).reached)
+    recovery, *others = (made.decided.recovery, *made.decided.reached)
     assert ovn_keys == ["ovn", *(f"ovn {m.host}" for m in (recovery, *others)), "ovn workers"]
     assert keys.index("etcd") < keys.index("ovn") and keys.index("ovn workers") < keys.index("redeploy etcd")
 
 
 def test_a_run_of_an_earlier_version_goes_on_without_it() -> None:
     made = plan(looked(placed()))
-    told = json.loads(made.parameters["decided"])
-    del told["ovn"]
-    again = restore.rebuild(
-        made.kind, made.id, made.cluster, {**made.parameters, "decided": json.dumps(told)}
-    )
+    again = rebuild_from_record(made, without=("ovn",))
     assert [s.key for s in again.steps] == [s.key for s in made.steps if not s.key.startswith("ovn")]
 
 

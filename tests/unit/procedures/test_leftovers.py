@@ -20,6 +20,7 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Choice, Ending
 from etcdtui.remote.local import LocalRunner
 from tests.procedures import FakeWorld, go, run
+from tests.support.records import rebuild_from_record
 from tests.views import api, healthy, host
 
 OLD = "member-replaced-2026-09-01_120000"
@@ -67,7 +68,7 @@ def world(tmp_path: Path) -> FakeWorld:
 def planned(world: FakeWorld, root: Path) -> Procedure:
     layout = Layout(root=str(root), sudo=())
     made = leftovers.plan(world.view(), lambda name: layout, procedure_id="leftovers-1")
-    return replace(made, locks=False)
+    return replace(made, lockless=True)
 
 
 def test_it_is_renamed_as_if_it_had_been_kept_there_from_the_start(world: FakeWorld, tmp_path: Path) -> None:
@@ -76,7 +77,7 @@ def test_it_is_renamed_as_if_it_had_been_kept_there_from_the_start(world: FakeWo
         (data / name).mkdir(parents=True)
         (data / name / "of").write_text(name)
     made = planned(world, tmp_path / "host")
-    again = leftovers.rebuild(made.kind, made.id, made.cluster, made.parameters)
+    again = rebuild_from_record(made)
     assert [(s.key, s.argv) for s in again.steps] == [(s.key, s.argv) for s in made.steps]
     finished, human = run(made, Journal(tmp_path / "journal"), go(), world=world)
     assert finished.ending is Ending.DONE, (finished.sentence, human.events)
@@ -105,7 +106,6 @@ def test_nothing_is_written_over(world: FakeWorld, tmp_path: Path) -> None:
     ("view", "said"),
     [
         (having(), "No old data was found in etcd's folder on masternode1, masternode2 and masternode3."),
-        (replace(having(OLD), read_only=True), "read-only"),
         (having(OLD, data_mounted=True), "is a mount of its own"),
     ],
 )

@@ -12,7 +12,7 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.member.leadership import LeadershipRequest
 from etcdtui.procedures.reports.incident import Incident
 from etcdtui.procedures.service import Operations
-from tests.procedures import FakeWorld, run
+from tests.procedures import Decision, FakeWorld, run
 from tests.views import NOW, healthy
 
 
@@ -22,7 +22,9 @@ class Opened(FakeWorld):
 
 def done(folder: Path, number: int, cluster: str) -> None:
     step = Step("look", "Look at it", "To know.")
-    made = Procedure("maintenance", f"maintenance-{number}", cluster, f"Look at {cluster}", {}, (step,))
+    made = Procedure(
+        "maintenance", f"maintenance-{number}", cluster, f"Look at {cluster}", Decision(), (step,)
+    )
     run(made, Journal(folder / "journal"), world=FakeWorld(healthy()))
 
 

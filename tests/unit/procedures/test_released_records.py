@@ -1,58 +1,98 @@
-"""Runs that the released program recorded can be resumed, with the very steps they were planned with."""
-
-from __future__ import annotations
+"""Runs that released programs recorded are resumed with the very steps they were planned with."""
 
 import json
 from contextlib import suppress
-from pathlib import Path
+from dataclasses import replace
 
 import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures import registry
+from etcdtui.procedures.journal.reader import SCHEMA
 from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.kinds import KINDS
 from etcdtui.procedures.reports.run_text import in_full
+from etcdtui.refusals import Refusal
+from tests.support.records import read_released_headers, record_plan
 
-RECORDS = [
-    json.loads(line)
-    for line in (Path(__file__).parents[2] / "data" / "released" / "journal.jsonl")
-    .read_text("utf-8")
-    .splitlines()
-]
-
-
-def _name(record):
-    return f"{record['procedure']}-{len(record['steps'])}-steps"
+HEADERS = [*read_released_headers("2787d0b"), *read_released_headers("52cd7cf4")]
+each_header = pytest.mark.parametrize(
+    "header", HEADERS, ids=lambda header: f"{header['procedure']}-{len(header['steps'])}-steps"
+)
 
 
-@pytest.mark.parametrize("record", RECORDS, ids=_name)
-def test_a_recorded_run_is_resumed_as_it_was_planned(record, tmp_path):
-    (tmp_path / f"{record['id']}.jsonl").write_text(json.dumps(record) + "\n", "utf-8")
-    run = Journal(tmp_path).read(record["id"])
-    assert (run.kind, run.title, run.parameters) == (
-        record["procedure"],
-        record["title"],
-        record["parameters"],
-    )
-    assert run.resumable
-    procedure = registry.resume(run)
-    assert [step.key for step in procedure.steps] == [step["key"] for step in record["steps"]]
+def read(header, folder):
+    (folder / f"{header['id']}.jsonl").write_text(json.dumps(header) + "\n", "utf-8")
+    return Journal(folder).read(header["id"])
 
 
-def test_every_kind_of_the_released_program_is_there():
-    assert {record["procedure"] for record in RECORDS} >= {
-        "backup", "bring", "debt", "fetch", "leadership", "maintenance", "prune", "quorum-restore", "replace",
-        "requests", "restore", "restore-undone", "upload",
-    }  # fmt: skip
+def assert_unreadable(run):
+    with pytest.raises(NotAllowed) as refusal:
+        registry.resume(run)
+    assert refusal.value.code is Refusal.UNREADABLE_RECORD
+
+
+@pytest.fixture
+def restore(tmp_path):
+    return read(next(header for header in HEADERS if header["procedure"] == "restore"), tmp_path)
+
+
+def test_released_records_cover_every_released_kind():
+    assert {header["procedure"] for header in HEADERS} == set(KINDS)
+
+
+@each_header
+def test_released_run_resumes_as_planned(header, tmp_path):
+    run = read(header, tmp_path)
+    assert (run.kind, run.title, run.schema, run.resumable) == (header["procedure"], header["title"], 1, True)
+    steps = registry.resume(run).steps
+    assert [(step.key, step.host) for step in steps] == [(s["key"], s["host"]) for s in header["steps"]]
+
+
+@each_header
+def test_migrated_decision_is_the_same_after_being_recorded(header, tmp_path):
+    migrated = registry.resume(read(header, tmp_path))
+    again = registry.resume(record_plan(migrated))
+    assert (again.decided, again.debug_pods) == (migrated.decided, migrated.debug_pods)
+
+
+@each_header
+def test_run_resumes_after_its_scripts_have_changed(header, tmp_path):
+    def comment(argv):
+        return [f"# older\n{word}" if "\n" in word else word for word in argv]
+
+    steps = [step | {"argv": comment(step["argv"])} for step in header["steps"]]
+    assert len(registry.resume(read(header | {"steps": steps}, tmp_path)).steps) == len(steps)
 
 
 @pytest.mark.parametrize("junk", ["", "7", "null", "[]", "{}", '{"decided": 1}'])
-@pytest.mark.parametrize("record", RECORDS, ids=_name)
-def test_a_damaged_record_is_refused_with_a_sentence(record, junk, tmp_path):
+@pytest.mark.parametrize("schema", [1, SCHEMA])
+@each_header
+def test_damaged_record_raises_nothing_but_a_refusal(header, schema, junk, tmp_path):
     """Every start reads the records of interrupted runs, and must not end over one."""
-    damaged = record | {"parameters": dict.fromkeys(record["parameters"], junk)}
-    (tmp_path / f"{record['id']}.jsonl").write_text(json.dumps(damaged) + "\n", "utf-8")
-    run = Journal(tmp_path).read(record["id"])
+    run = read(header | {"parameters": dict.fromkeys(header["parameters"], junk), "schema": schema}, tmp_path)
     with suppress(NotAllowed):
         registry.resume(run)
     assert in_full(run)
+
+
+@pytest.mark.parametrize("change", [{"kind": "unheard-of"}, {"schema": SCHEMA + 1}, {"parameters": {}}])
+def test_record_of_a_newer_version_or_without_decision_is_refused(restore, change):
+    assert_unreadable(replace(restore, **change))
+
+
+def test_resume_is_refused_if_a_script_gets_other_arguments(restore):
+    steps = [
+        replace(step, argv=(*step.argv, "more")) if "-c" in step.argv else step for step in restore.steps
+    ]
+    assert_unreadable(replace(restore, steps=tuple(steps)))
+
+
+def test_resume_is_refused_if_the_record_lacks_a_step(restore):
+    assert_unreadable(replace(restore, steps=restore.steps[1:]))
+
+
+def test_step_added_later_is_left_out_of_an_older_run(restore):
+    later = {step.key for step in registry.rebuild(restore).steps if step.added_later}
+    older = replace(restore, steps=tuple(step for step in restore.steps if step.key not in later))
+    assert later and later.isdisjoint(step.key for step in registry.resume(older).steps)

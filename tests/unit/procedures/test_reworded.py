@@ -109,7 +109,7 @@ def test_a_restore_and_its_undoing(tmp_path: Path, fail: str) -> None:
         if finished.ending is not Ending.DONE:
             hosts.journal.abandon(made.id, "So.", 1.0)
         back = undo_plan.plan(hosts.journal.read(made.id), procedure_id="undo-1", stamp="20260921-160000")
-        back = replace(back, steps=tuple(s for s in back.steps if s.key != "quorum"), locks=False)
+        back = replace(back, steps=tuple(s for s in back.steps if s.key != "quorum"), lockless=True)
         undone, again = hosts.run(back)
         return (
             *(finished.ending, told(human), hosts.one.did, hosts.two.did, restored, changed),

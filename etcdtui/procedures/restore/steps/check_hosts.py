@@ -24,7 +24,7 @@ def check_step(decided: RestoreTargets, fit: Check) -> Step:
         title="Check hosts and scripts",
         why=f"While the API is down, {hosts} must be reachable by SSH.",
         host=decided.recovery.host,
-        prechecks=(_writable, _reached(decided), still_lost(decided), fit),
+        prechecks=(_reached(decided), still_lost(decided), fit),
         skippable=False,
         estimate=5.0,
     )
@@ -42,13 +42,6 @@ def _accept(ack: Acceptance) -> Step:
         why=ack.sentence,
         gate=Gate(GateKind.PHRASE, ack.phrase, ack.sentence, action="Accept"),
         skippable=False,
-    )
-
-
-def _writable(world: StepContext) -> CheckResult:
-    view = world.view()
-    return CheckResult(
-        not view.read_only, f"{view.name} is opened {'read-only' if view.read_only else 'to be changed'}."
     )
 
 

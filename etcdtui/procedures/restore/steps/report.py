@@ -54,7 +54,7 @@ def _backup(procedure_id: str, decided: RestoreDecision) -> tuple[Step, ...]:
         stores=decided.stores,
     )
     prompt = "Take a backup now? Older ones are from before the restore."
-    steps = backup_steps.taken(procedure_id, decided.cluster, made.parameters(), prompt, done=None)
+    steps = backup_steps.taken(procedure_id, decided.cluster, made, prompt, done=None)
     return tuple(_declared(step, decided) for step in steps)
 
 

@@ -45,6 +45,7 @@ from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.refusals import Refusal
 from etcdtui.way_on import WayKind
 from tests.procedures import FakeRunner, FakeWorld, Human, run
+from tests.support.records import rebuild_from_record
 from tests.views import NOW, api, endpoint, gone, healthy, host, leaderless, member, status
 
 ID = "maintenance-20260921-101112-ab12"
@@ -760,14 +761,10 @@ class TestProcedure:
         assert finished.ending is Ending.DONE
         assert finished.sentence.startswith("masternode1 is back. One member can go")
 
-    def test_parameters_that_lack_something(self) -> None:
+    def test_plan_is_rebuilt_from_its_record(self) -> None:
         made = plan(1)
-        again = maintenance.rebuild("maintenance", ID, "prod", made.parameters)
+        again = rebuild_from_record(made)
         assert [(s.key, s.argv, s.host) for s in again.steps] == [(s.key, s.argv, s.host) for s in made.steps]
-        with pytest.raises(KeyError):
-            maintenance.rebuild("maintenance", ID, "prod", {"member": "a1"})
-        with pytest.raises(ValueError, match="no maintenance"):
-            maintenance.rebuild("backup", ID, "prod", made.parameters)
 
 
 def test_back_needs_more_than_an_answer() -> None:

@@ -5,11 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 from datetime import UTC, datetime
 
+import msgspec
 import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from etcdtui.model.backups.retention import Kept, Rule, doomed, in_words, rule_of_words
+from etcdtui.model.backups.retention import Kept, Rule, doomed, rule_of_words
+from tests.support.records import store
 
 NOW = datetime(2026, 11, 23, 12, tzinfo=UTC).timestamp()
 DAY = 86400.0
@@ -40,11 +42,7 @@ rules = st.builds(Rule, st.none() | counts, days, counts, counts, counts)
 @example(Rule(days=1e-7))
 @example(Rule(days=1e23))
 def test_a_rule_is_the_same_after_it_was_written_down(rule: Rule) -> None:
-    words = in_words(rule)
-    assert (words == "") is rule.empty
-    assert rule.empty or rule_of_words(words) == replace(
-        rule, count=rule.count or None, days=rule.days or None
-    )
+    assert msgspec.convert(store(rule), Rule) == rule
 
 
 @pytest.mark.parametrize(

@@ -30,6 +30,7 @@ from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore
 from etcdtui.stores.directory import DirectoryStore
 from tests.procedures import FakeWorld, run
 from tests.support.prechecks.scene import confirm_after
+from tests.support.records import rebuild_from_record
 from tests.unit.model.backups.test_places import SIZE, TAR, manifest
 from tests.views import NOW, healthy, host
 
@@ -325,8 +326,6 @@ def test_without_a_rule_nothing_is_planned(tmp_path: Path) -> None:
     world = World(tmp_path)
     with pytest.raises(NotAllowed, match="no rule"):
         prune.plan(healthy(), world.backup_locations, procedure_id="prune-3")
-    with pytest.raises(NotAllowed, match="read-only"):
-        prune.plan(healthy(read_only=True), world.backup_locations, procedure_id="prune-4")
 
 
 def test_gone_on_with_it_keeps_to_the_rules_it_began_with(world: World, tmp_path: Path) -> None:
@@ -334,7 +333,7 @@ def test_gone_on_with_it_keeps_to_the_rules_it_began_with(world: World, tmp_path
     shelf = replace(world.backup_locations.stores[0], rule=Rule(count=1))
     new = ConfiguredStore("new", shelf.open, Rule(count=1))
     world.backup_locations = replace(world.backup_locations, rule=Rule(count=1), stores=(shelf, new))
-    again = prune.rebuild(prune.KIND, "prune-5", "prod", began.parameters)
+    again = rebuild_from_record(began)
     ending = run(again, Journal(tmp_path / "journal"), UserAnswer(Choice.GO), world=world)[0].ending
     assert ending is Ending.DONE
     assert world.left == {"host": STAMPS[:1], "here": STAMPS[:3], "share": STAMPS[:4]}

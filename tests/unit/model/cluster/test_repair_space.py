@@ -77,7 +77,7 @@ def test_the_next_does_not_begin_before_the_last_follows_again(tmp_path: Path) -
 
     jobs.on_end = away
     made = planned(view)
-    made = replace(made, locks=False, steps=tuple(limit_patience(step, 0.1) for step in made.steps))
+    made = replace(made, lockless=True, steps=tuple(limit_patience(step, 0.1) for step in made.steps))
     stop = UserAnswer(Choice.STOP)
     finished, human = run(made, Journal(tmp_path), go(), stop, world=world, jobs=jobs)
     assert finished.ending is Ending.STOPPED and "masternode2" in finished.sentence
@@ -87,7 +87,6 @@ def test_the_next_does_not_begin_before_the_last_follows_again(tmp_path: Path) -
 @pytest.mark.parametrize(
     ("view", "words"),
     [
-        (healthy(read_only=True), "read-only"),
         (replace(sized(10, 10, 10), api=api(topology="DualReplica")), "pacemaker runs etcd"),
         (sized(95, 95, 95), "No member would gain enough"),
         (sized(10, 10, 10, version="3.5.4"), "a crash during a defragmentation can corrupt it"),
@@ -153,7 +152,7 @@ def test_the_alarm_stays_while_another_member_is_down() -> None:
 
 def test_interrupted_ones_are_made_again_from_their_records(tmp_path: Path) -> None:
     for made in (planned(sized(10, 60, 40)), full(sized(99, 99, 99, errors=NOSPACE))):
-        made = replace(made, id=f"{made.kind}-1", locks=False)
+        made = replace(made, id=f"{made.kind}-1", lockless=True)
         journal = Journal(tmp_path)
         human = Human()
         human.on.append((lambda event: True, lambda engine: engine.leave()))

@@ -35,8 +35,9 @@ from etcdtui.remote.local import LocalRunner
 from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore
 from etcdtui.stores.base import Store, StoreFault
 from etcdtui.stores.directory import DirectoryStore
-from tests.procedures import FakeJobs, FakeWorld, Human, limit_patience, run
+from tests.procedures import Decision, FakeJobs, FakeWorld, Human, limit_patience, run
 from tests.snapshotfiles import FORMER, OPENSHIFT, REAL, mutated
+from tests.support.records import rebuild_from_record
 from tests.unit.etcd.snapshot.test_resources import GOOD, packed
 from tests.unit.procedures.backup.test_backup_plan import ID, quiet
 from tests.views import NOW, endpoint, host, status, with_endpoints
@@ -229,7 +230,7 @@ def test_what_was_proven_once_and_is_damaged_now_no_longer_counts(ground: Ground
         why="A disk has time.",
         action=LocalWork(work),
     )
-    again = Procedure("test", "test-1", "prod", "Prove it again", {}, (step,), ())
+    again = Procedure("test", "test-1", "prod", "Prove it again", Decision(), (step,), ())
     finished, human = run(again, Journal(ground.root / "other"), UserAnswer(Choice.STOP), world=ground.world)
     assert finished.ending is not Ending.DONE
     assert "is not verified any more; its manifest was renamed" in human.questions[0].sentence
@@ -388,7 +389,7 @@ def test_an_owed_upload_is_made_up_for(ground: Ground) -> None:
     _, told = manifests.kept(ground.kept)
     owed = Backup(STAMP, False, (BackupCopy(HERE, pair, told),), told)
     made = upload.plan(ground.backup_locations, owed, ["share"], procedure_id="upload-1")
-    again = upload.rebuild(made.kind, made.id, made.cluster, made.parameters)
+    again = rebuild_from_record(made)
     assert [s.key for s in again.steps] == [s.key for s in made.steps]
     finished, _ = run(made, Journal(ground.root / "journal"), world=ground.world)
     assert finished.ending is Ending.DONE
@@ -432,7 +433,7 @@ def test_a_backup_of_another_day_is_brought_off_and_proven(ground: Ground) -> No
     plan = download_plan.plan(
         view(), lambda _: ground.layout, ground.backup_locations, pair, procedure_id="bring-1"
     )
-    again = download_plan.rebuild(plan.kind, plan.id, plan.cluster, plan.parameters)
+    again = rebuild_from_record(plan)
     assert [(s.key, s.host) for s in again.steps] == [(s.key, s.host) for s in plan.steps]
     ground.world.backup_locations = ground.backup_locations
     finished, _ = run(plan, Journal(ground.root / "journal"), world=ground.world)
@@ -743,4 +744,4 @@ def test_a_forced_backup_is_not_uploaded_before_the_last_clean_one() -> None:
 
     world = FakeWorld(view_of(forced(HERE, 0), here(-1)))
     world.backup_locations = BackupLocations("prod", Path("/b"), (ConfiguredStore("nexus", lambda: None),))  # type: ignore[arg-type,return-value]
-    assert plan_of(UploadRequest(), world).parameters["stamp"] == days(-1)
+    assert plan_of(UploadRequest(), world).decided.stamp == days(-1)

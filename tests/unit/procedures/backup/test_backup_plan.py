@@ -22,11 +22,11 @@ from etcdtui.procedures.backup import plan as backup
 from etcdtui.procedures.backup.script_errors import explain
 from etcdtui.procedures.engine.procedure import HostJob, Procedure, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.registry import resume
 from etcdtui.procedures.states import Choice, Ending, GateKind
 from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore
 from etcdtui.stores.base import Store
 from tests.procedures import FakeJobs, FakeRunner, FakeWorld, Human, limit_patience, run
+from tests.support.records import rebuild_from_record
 from tests.views import (
     MIB,
     NAMES,
@@ -101,7 +101,7 @@ def never() -> Store:
 class TestChoice:
     def test_a_follower_and_the_reasons(self) -> None:
         made = plan()
-        assert made.parameters["host"] == "masternode2"
+        assert made.decided.host == "masternode2"
         text = "\n".join(made.reasons)
         assert "masternode2 is chosen: a healthy follower" in text
         assert "50G are free on /var" in text and "284M are wanted" in text
@@ -114,17 +114,17 @@ class TestChoice:
             return endpoint(number, linearizable=LatencySeries((0.012,) * 10))
 
         made = plan(with_endpoints(endpoint(1), slower(2), endpoint(3)))
-        assert made.parameters["host"] == "masternode3"
+        assert made.decided.host == "masternode3"
         assert any("answers more slowly (12.0 ms, masternode3 2.0 ms)" in r for r in made.reasons)
 
     def test_not_a_slow_one_nor_one_behind(self) -> None:
         slow = endpoint(2, serializable=LatencySeries((0.5,) * 10))
         behind = endpoint(3, status=Reading(status(3, raft_applied=1000 - 1), NOW - 0.5))
-        assert plan(with_endpoints(endpoint(1), slow, behind)).parameters["host"] == "masternode3"
+        assert plan(with_endpoints(endpoint(1), slow, behind)).decided.host == "masternode3"
         far = endpoint(1, status=Reading(status(1, raft_index=90_000, raft_applied=90_000), NOW - 0.5))
         near = endpoint(3, status=Reading(status(3, raft_index=90_000, raft_applied=90_000), NOW - 0.5))
         made = plan(with_endpoints(far, endpoint(2), near))
-        assert made.parameters["host"] == "masternode3"
+        assert made.decided.host == "masternode3"
         assert any("entries behind the leader" in r for r in made.reasons)
 
     @pytest.mark.parametrize(
@@ -155,31 +155,31 @@ class TestChoice:
             api=replace(seen, value=replace(seen.value, **facts)),  # type: ignore[type-var]
         )
         made = plan(view)
-        assert made.parameters["host"] == "masternode3"
+        assert made.decided.host == "masternode3"
         assert any(r.startswith("masternode2 is possible too, but") and why in r for r in made.reasons)
         # Even the leader is better than one that has just come back.
-        assert plan(replace(view, hosts=view.hosts[:2])).parameters["host"] == "masternode1"
-        assert plan(replace(view, hosts=view.hosts[1:2])).parameters["host"] == "masternode2"
+        assert plan(replace(view, hosts=view.hosts[:2])).decided.host == "masternode1"
+        assert plan(replace(view, hosts=view.hosts[1:2])).decided.host == "masternode2"
 
     def test_a_lost_read_is_no_absence(self) -> None:
         lost = endpoint(2, serializable=LatencySeries((0.001,) * 9 + (None, None) + (0.001,) * 9))
         long = replace(lost, metrics=Reading(DiskMetrics(started=int(NOW) - 9000), NOW))
-        assert plan(with_endpoints(endpoint(1), long, endpoint(3))).parameters["host"] == "masternode2"
+        assert plan(with_endpoints(endpoint(1), long, endpoint(3))).decided.host == "masternode2"
 
     def test_without_a_quorum_a_member_that_stayed_was_not_away(self) -> None:
         unconfirmed = LatencySeries((None,) * 30 + (0.002,) * 5)
         stayed, back = (endpoint(n, linearizable=unconfirmed) for n in (3, 2))
         back = replace(back, serializable=unconfirmed)
-        assert plan(with_endpoints(endpoint(1), back, stayed)).parameters["host"] == "masternode3"
+        assert plan(with_endpoints(endpoint(1), back, stayed)).decided.host == "masternode3"
 
     def test_with_one_member_down(self) -> None:
         made = plan(with_endpoints(endpoint(1), gone(2), endpoint(3)))
-        assert made.parameters["host"] == "masternode3"
+        assert made.decided.host == "masternode3"
         assert any("masternode2 is unhealthy (down" in r for r in made.reasons)
 
     def test_the_only_one_that_answers_still_reads_through_a_quorum(self) -> None:
         made = plan(with_endpoints(endpoint(1), gone(2), gone(3)))
-        assert made.parameters["host"] == "masternode1"
+        assert made.decided.host == "masternode1"
 
     def test_a_single_node(self) -> None:
         view = healthy(
@@ -187,15 +187,15 @@ class TestChoice:
             endpoints=(endpoint(1),),
             hosts=(host(1),),
         )
-        assert plan(view).parameters["host"] == "masternode1"
+        assert plan(view).decided.host == "masternode1"
 
     def test_the_host_that_was_asked_for(self) -> None:
-        assert plan(name="masternode1").parameters["host"] == "masternode1"
+        assert plan(name="masternode1").decided.host == "masternode1"
         assert "masternode9 is no host of prod" in refused(healthy(), "masternode9")
 
     def test_a_host_known_by_its_address(self) -> None:
         view = healthy(hosts=(replace(host(3), name="10.0.0.3", node=""),), api=quiet())
-        assert plan(view).parameters["host"] == "10.0.0.3"
+        assert plan(view).decided.host == "10.0.0.3"
 
     def test_the_steps(self) -> None:
         layout = Layout(root="/lab/n2", sudo=("sudo", "-n"))
@@ -213,8 +213,8 @@ class TestChoice:
         assert isinstance(take.action, HostJob) and take.gate.kind is GateKind.NONE
         assert take.action.directory == "/lab/n2/var/tmp/etcdtui"
         assert take.action.expected == 92 * MIB + 32
-        assert made.parameters["newest"] == ""
-        assert plan().parameters["newest"] == "2026-09-21_020000"
+        assert made.decided.newest == ""
+        assert plan().decided.newest == "2026-09-21_020000"
 
     def test_a_step_for_each_store_and_one_for_the_rules(self) -> None:
         shelves = (ConfiguredStore("nexus", never), ConfiguredStore("vault", never, Rule(count=7)))
@@ -232,17 +232,14 @@ class TestChoice:
 
     def test_rebuilt_from_its_parameters(self) -> None:
         made = plan()
-        again = backup.rebuild(made.kind, made.id, made.cluster, made.parameters)
-        assert again.parameters == made.parameters
+        again = rebuild_from_record(made)
+        assert again.decided == made.decided
         assert [(s.key, s.argv, getattr(s.action, "directory", "")) for s in again.steps] == [
             (s.key, s.argv, getattr(s.action, "directory", "")) for s in made.steps
         ]
 
 
 class TestRefusals:
-    def test_read_only(self) -> None:
-        assert "read-only" in refused(healthy(read_only=True))
-
     def test_no_quorum(self) -> None:
         text = refused(with_endpoints(gone(1), gone(2), leaderless(3)))
         assert "has no quorum" in text and "/var/lib/etcd/member" in text
@@ -273,7 +270,7 @@ class TestRefusals:
         full = DiskSpace("/var", 1000 * MIB, 200 * MIB)
         view = each(lambda n: with_facts(n, backup_disk=full) if n != 1 else host(n))
         made = plan(view)
-        assert made.parameters["host"] == "masternode1"
+        assert made.decided.host == "masternode1"
         assert any("Not possible: on masternode2 only 200M" in r for r in made.reasons)
 
     def test_a_clock_that_is_off(self) -> None:
@@ -448,9 +445,7 @@ class TestTaken:
         first, _ = run(on_the_host(), Journal(tmp_path), world=world, jobs=jobs, human=human)
         assert first.ending is Ending.STOPPED
         jobs.endless = False
-        found = Journal(tmp_path).runs("prod")[0]
-        again = resume(found, {backup.KIND: lambda *_: on_the_host()})
-        finished, _ = run(again, Journal(tmp_path), world=world, jobs=jobs)
+        finished, _ = run(on_the_host(), Journal(tmp_path), world=world, jobs=jobs)
         assert finished.ending is Ending.DONE and STAMP in finished.sentence
         assert jobs.begun == [f"{ID}-take"]
 

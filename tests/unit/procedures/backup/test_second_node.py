@@ -27,6 +27,7 @@ from etcdtui.procedures.states import Choice, Ending
 from etcdtui.remote.local import LocalRunner
 from etcdtui.stores.backup_locations import ConfiguredStore
 from tests.procedures import FakeWorld, Human, plan_of
+from tests.support.records import rebuild_from_record
 from tests.unit.procedures.backup.test_backup_copies import HOST, NAMES, STAMP, Ground, digests
 from tests.unit.procedures.backup.test_backup_copies import ground as ground  # a fixture
 from tests.unit.procedures.backup.test_backup_plan import LOCATIONS, each, never, plan, quiet, with_facts
@@ -52,7 +53,7 @@ class TestPlan:
         assert keys(made) == [
             "check", "take", "verify", "bring", "prove", "second node", "manifest", "verdict",
         ]  # fmt: skip
-        assert made.parameters["host"] == "masternode2" and made.parameters["second"] == SECOND
+        assert made.decided.host == "masternode2" and made.decided.second == SECOND
         assert made.step("second node").skippable
         assert ("To", "this machine and masternode3") in made.summary
         assert any(reason.startswith("masternode3 gets a copy: 50G are free") for reason in made.reasons)
@@ -77,7 +78,7 @@ class TestPlan:
 
     def test_the_leader_only_if_no_follower_can(self) -> None:
         made = plan(with_endpoints(endpoint(1), endpoint(2), gone(3)), second_node=True)
-        assert (made.parameters["host"], made.parameters["second"]) == ("masternode2", "masternode1")
+        assert (made.decided.host, made.decided.second) == ("masternode2", "masternode1")
 
     def test_no_room_elsewhere_is_said_and_the_backup_is_planned(self) -> None:
         view = each(lambda n: host(n) if n == 2 else with_facts(n, backup_disk=FULL))
@@ -110,11 +111,10 @@ class TestPlan:
         journal = Journal(tmp_path)
         journal.begin(made, NOW)[0].close()
         assert keys(resume(journal.read(made.id))) == keys(made)
-        new = {"second", "second_pod", "no_second"}
-        old = {name: value for name, value in plan().parameters.items() if name not in new}
-        released = replace(plan(), parameters=old, id="backup-old")
-        journal.begin(released, NOW)[0].close()
-        assert keys(resume(journal.read(released.id))) == keys(released)
+        assert (
+            rebuild_from_record(plan(), without=("second", "second_pod", "no_second")).decided
+            == plan().decided
+        )
 
 
 @pytest.fixture

@@ -21,5 +21,5 @@ def test_the_host_on_which_something_runs():
 
 def test_every_host_where_a_second_operator_is_locked_out():
     """Whose commands may run on another one."""
-    made = replace(procedure(command_step()), locks=True)
+    made = replace(procedure(command_step()), kind="repair")
     assert opened(made) == ["open masternode1", "open masternode2", "open masternode3", "short"]

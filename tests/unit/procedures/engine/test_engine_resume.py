@@ -2,24 +2,19 @@
 
 from __future__ import annotations
 
-import sys
 import tempfile
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from pkgutil import resolve_name
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.job_follower import is_of, job_of
-from etcdtui.procedures.engine.procedure import Finished, Goal, Procedure, Step, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Finished, Goal, Procedure, StepChanged, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.kinds import KINDS
-from etcdtui.procedures.registry import rebuild_of, resume
 from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.remote.jobs import Job, JobState
 from etcdtui.remote.runner import Runner
@@ -187,57 +182,6 @@ def test_a_job_whose_record_is_gone_does_not_begin_again(tmp_path: Path) -> None
     _finished, again = run(procedure(job_step()), Journal(tmp_path), UserAnswer(Choice.STOP), jobs=jobs)
     assert "no longer has a record" in again.questions[0].sentence
     assert jobs.begun == ["test-1-long"]
-
-
-class TestRebuild:
-    def test_the_plan_comes_back(self, tmp_path: Path) -> None:
-        host = Host()
-        host.once(CutJournal(tmp_path, 5, "after"))
-        found = Journal(tmp_path).read("test-1")
-        again = resume(found, {"test": lambda kind, id_, cluster, parameters: host.plan()})
-        assert again.id == "test-1"
-
-    def test_an_unknown_kind(self, tmp_path: Path) -> None:
-        Host().once(CutJournal(tmp_path, 5, "after"))
-        with pytest.raises(NotAllowed, match="does not know"):
-            resume(Journal(tmp_path).read("test-1"), {})
-
-    def test_other_steps_than_planned(self, tmp_path: Path) -> None:
-        Host().once(CutJournal(tmp_path, 5, "after"))
-        other = procedure(command_step(argv=("something", "else")))
-        with pytest.raises(NotAllowed, match="other steps"):
-            resume(Journal(tmp_path).read("test-1"), {"test": lambda *args: other})
-
-    def test_a_step_that_was_added_later_is_left_out(self, tmp_path: Path) -> None:
-        host = Host()
-        host.once(CutJournal(tmp_path, 5, "after"))
-        planned, new = host.plan(), check_step(key="new")
-
-        def resumed(step: Step) -> Procedure:
-            now = replace(planned, steps=(step, *planned.steps))
-            return resume(Journal(tmp_path).read("test-1"), {"test": lambda *args: now})
-
-        assert resumed(replace(new, added_later=True)).steps == planned.steps
-        with pytest.raises(NotAllowed, match="other steps"):
-            resumed(new)
-
-    def test_missing_parameters(self, tmp_path: Path) -> None:
-        Host().once(CutJournal(tmp_path, 5, "after"))
-
-        def rebuild(*args: object) -> Procedure:
-            raise KeyError("folder")
-
-        with pytest.raises(NotAllowed, match="folder"):
-            resume(Journal(tmp_path).read("test-1"), {"test": rebuild})
-
-
-def test_each_kind_is_planned_by_its_module() -> None:
-    for kind, named in KINDS.items():
-        request = resolve_name(f"etcdtui.procedures.{named.request}")
-        module = sys.modules[request.__module__]
-        assert (kind, module.rebuild) == (module.KIND, rebuild_of(kind))
-        assert callable(request.plan)
-    assert rebuild_of("unheard of") is None
 
 
 def test_a_job_that_was_still_on_its_way_is_not_refused_for_its_own_work(tmp_path: Path) -> None:

@@ -165,7 +165,7 @@ def change(world: Hosts, key: str = "first", **changes: object) -> Step:
 
 
 def locking(*steps: Step, id_: str = "replace-of-jane") -> Procedure:
-    return replace(plain(*steps, id_=id_), title="Replace masternode3", locks=True)
+    return replace(plain(*steps, id_=id_), title="Replace masternode3", kind="repair")
 
 
 def seen(world: Hosts) -> Step:

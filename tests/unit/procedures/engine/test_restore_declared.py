@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
@@ -13,8 +12,9 @@ from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from etcdtui.procedures.engine.phases import phases_of
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, LocalWork, Procedure
-from etcdtui.procedures.journal.reader import Entry, RunRecord, Who
+from etcdtui.procedures.journal.reader import Entry
 from etcdtui.procedures.restore import undo_plan
+from tests.support.records import record_plan
 from tests.unit.procedures.restore import test_restore_etcd_alone, test_restore_quorum
 from tests.unit.procedures.restore.test_restore_plan import NOW, looked, lost, placed, plan
 from tests.views import healthy, host
@@ -53,10 +53,7 @@ def undone(made: Procedure) -> Procedure:
         Entry(made.id, NOW, "finished", "", ended),
         Entry(made.id, NOW, "abandoned", "", {"reason": "So."}),
     )
-    who, record = Who("kim", "laptop", 1, ""), Path("/nowhere")
-    run = RunRecord(
-        made.id, made.kind, "prod", made.title, made.parameters, (), NOW, who, "1", entries, record
-    )
+    run = record_plan(made, entries)
     return undo_plan.plan(run, procedure_id="undo-1", stamp="20260921-160000")
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from etcdtui.procedures.engine.procedure import Procedure, Progress, Step, StepChanged
 from etcdtui.procedures.states import StepState
 from etcdtui.ui.procedure.run_state import ShownRun
+from tests.procedures import Decision
 
 
 class Clock:
@@ -16,7 +17,7 @@ class Clock:
 
 def test_a_step_took_what_it_ran_and_what_its_proof_took_but_not_the_checks_before_it() -> None:
     step, clock = Step(key="restore", title="Restore", why=""), Clock()
-    run = ShownRun(Procedure("restore", "r1", "prod", "Restore prod", {}, (step,)), clock)
+    run = ShownRun(Procedure("restore", "r1", "prod", "Restore prod", Decision(), (step,)), clock)
     run.start()
     run.apply(Progress("restore", 60.0, awaiting="the checks before this step"))
     run.apply(StepChanged("restore", StepState.RUNNING))
@@ -37,7 +38,7 @@ def test_a_step_took_what_it_ran_and_what_its_proof_took_but_not_the_checks_befo
 
 def test_what_a_step_ran_before_it_asked_counts_once() -> None:
     step, clock = Step(key="wait", title="Wait", why=""), Clock()
-    run = ShownRun(Procedure("restore", "r1", "prod", "Restore prod", {}, (step,)), clock)
+    run = ShownRun(Procedure("restore", "r1", "prod", "Restore prod", Decision(), (step,)), clock)
     run.start()
     run.apply(StepChanged("wait", StepState.RUNNING))
     clock.now += 20

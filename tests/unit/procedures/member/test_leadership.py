@@ -102,7 +102,6 @@ def test_an_interrupted_one_is_made_again_from_its_record(tmp_path: Path) -> Non
     ("view", "member", "words"),
     [
         (led_by(1), 0xFF, "has no member ff"),
-        (healthy(read_only=True), TWO, "read-only"),
         (without(3), THREE, "masternode3 is down: it cannot become leader"),
         (healthy(endpoints=tuple(leaderless(n) for n in (1, 2, 3))), TWO, "no known leader"),
         (behind(2, 3), ONE, "masternode1 stays leader"),
@@ -131,7 +130,7 @@ def test_a_rollout_after_the_plan_does_no_harm() -> None:
     made = leadership.plan(led_by(1), TWO, selector.etcdctl, procedure_id=ID)
     assert not [word for word in made.steps[0].argv if "4f2a" in word]
     assert "for name in etcdctl etcd" in " ".join(made.steps[0].argv)
-    assert "4f2a" not in "".join(made.parameters.values())
+    assert "4f2a" not in str(made.decided)
 
 
 def test_one_far_behind_is_refused() -> None:

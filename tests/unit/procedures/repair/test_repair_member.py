@@ -25,7 +25,6 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import resume
 from etcdtui.procedures.repair import member_plan
 from etcdtui.procedures.repair.member_checks import spared
-from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.states import Ending, GateKind
 from tests.procedures import FakeRunner, FakeWorld, Human, plan_of, run
 from tests.views import NOW, api, endpoint, gone, healthy, member, with_endpoints
@@ -83,7 +82,7 @@ def test_the_node_is_known_where_a_former_member_has_the_same_name() -> None:
         api=api(nodes=(node,)),
     )
     made = planned(World(own(containers=(FROZEN,)), view))
-    assert RepairDecision.of(made.parameters).name == "masternode3"
+    assert made.decided.name == "masternode3"
 
 
 def test_a_kubelet_in_an_unknown_state_is_restarted() -> None:
@@ -101,7 +100,7 @@ def test_an_interrupted_one_is_made_again_from_its_record(tmp_path: Path) -> Non
 
 
 def test_nothing_runs_when_the_cause_is_gone(tmp_path: Path) -> None:
-    made = replace(planned(World(own(containers=(FROZEN,)))), locks=False)
+    made = replace(planned(World(own(containers=(FROZEN,)))), lockless=True)
     world = World(own(kubelet="inactive"))
     world.runners["masternode3"].on("etcdtui-repair-state", out="state\nmanifest\nkubelet inactive\nend\n")  # type: ignore[attr-defined]
     finished, _ = run(made, Journal(tmp_path), world=world)
@@ -124,7 +123,7 @@ def test_a_node_that_is_being_updated_is_left_alone(tmp_path: Path) -> None:
     node = NodeFacts("masternode3", "192.168.50.12", False, update=NodeUpdate.RUNNING)
     world = World(own(kubelet="inactive"), replace(view, api=api(nodes=(node,))))
     world.runners["masternode3"].on("etcdtui-repair-state", out="state\nmanifest\nkubelet inactive\nend\n")  # type: ignore[attr-defined]
-    made = replace(planned(world), locks=False)
+    made = replace(planned(world), lockless=True)
     finished, _ = run(made, Journal(tmp_path), world=world)
     assert finished.ending is Ending.REFUSED and "is being updated" in finished.sentence
 

@@ -12,14 +12,13 @@ from etcdtui.errors import NotAllowed, Unreachable
 from etcdtui.model.cluster.platform import Certificate, DiskSpace, TimeSource
 from etcdtui.model.cluster.probe import ContainerSeen, HostSeen, Port, Probe, Shown, Try
 from etcdtui.model.cluster.reach import Reach
-from etcdtui.model.cluster.view import ClusterView, EndpointView
+from etcdtui.model.cluster.view import EndpointView
 from etcdtui.model.diagnosis.causes import NEED_SSH, REPAIRED_HERE, Cause
 from etcdtui.model.problems import Fault
 from etcdtui.model.readings import Reading
 from etcdtui.procedures.engine.procedure import Procedure, StepChanged, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.repair import defragment_plan, member_plan, nospace_plan
-from etcdtui.procedures.repair.member_decision import RepairDecision
+from etcdtui.procedures.repair import member_plan
 from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.refusals import Refusal
 from tests.procedures import FakeRunner, FakeWorld, Human, go, plan_of, run
@@ -116,13 +115,13 @@ def test_every_cause_with_a_repair_is_here() -> None:
 def test_nothing_runs_once_the_cause_is_gone(cause: Cause, tmp_path: Path) -> None:
     world = World(AILMENTS[cause])
     made = planned(world)
-    assert RepairDecision.of(made.parameters).cause is cause
+    assert made.decided.cause is cause
     assert made.locks, "whoever else changes the cluster is found by the lock"
     world.heal()
     host = world.runners["masternode3"]
     host.on("etcdtui-repair-state", out="state\nkubelet inactive\nend\n")  # nothing says that it is done
     host.ran.clear()
-    finished, _ = run(replace(made, locks=False), Journal(tmp_path), go(), world=world)
+    finished, _ = run(replace(made, lockless=True), Journal(tmp_path), go(), world=world)
     assert cause in BY_ITSELF or (
         finished.ending is Ending.REFUSED and "no repair is needed" in finished.sentence
     )
@@ -170,20 +169,6 @@ def test_container_that_is_silent_to_the_api_is_stopped_only_if_its_host_confirm
     assert all(check(world).allowed for check in step.prechecks) is allowed
 
 
-def test_read_only_refuses_them_all() -> None:
-    def refused(view: ClusterView) -> None:
-        world = FakeWorld(view)
-        for plan in (
-            lambda: plan_of(member_plan.RepairRequest(M3), world, view),
-            lambda: nospace_plan.plan(view, world, procedure_id="nospace-1", now=NOW),
-            lambda: defragment_plan.plan(view, world, procedure_id="defragment-1"),
-        ):
-            with pytest.raises(NotAllowed, match="read-only"):
-                plan()
-
-    refused(healthy(read_only=True))
-
-
 class Away(Api):
     """An API that is away for ``silent`` calls, and remembers what was changed."""
 
@@ -217,7 +202,7 @@ def test_after_an_outage_of_the_api_a_certificate_is_renewed_only_if_all_others_
     human.on.append(
         (lambda e: isinstance(e, StepChanged) and (e.step, e.state) == ("secrets", StepState.RUNNING), outage)
     )
-    finished, _ = run(replace(made, locks=False), Journal(tmp_path), human=human, world=world)
+    finished, _ = run(replace(made, lockless=True), Journal(tmp_path), human=human, world=world)
     assert finished.ending is Ending.STOPPED and "masternode2 is down" in finished.sentence
     assert api.changed == []
 

@@ -79,7 +79,7 @@ class World(FakeWorld):
         out = io.StringIO()
         console = Console(made, yes=True, out=out)
         finished, _ = run(
-            replace(made, locks=False), Journal(folder), world=self, jobs=self.jobs, human=console
+            replace(made, lockless=True), Journal(folder), world=self, jobs=self.jobs, human=console
         )
         return finished.ending, out.getvalue().splitlines()
 
@@ -180,7 +180,6 @@ def test_defrag_by_a_reader_without_exec_names_that_right() -> None:
 
 TROUBLES = {
     "masternode3 is down": lambda world: world.lose(3),
-    "read-only": lambda world: setattr(world, "shown", replace(world.shown, read_only=True)),
     "it leads": lambda world: world.change(*ALL, leader_id=0xA2),
     "not raised any more": lambda world: world.change(*ALL, errors=()),
     "disarms all at once": lambda world: world.change(*ALL, errors=(*NOSPACE, "memberID:162 alarm:CORRUPT ")),
@@ -190,11 +189,7 @@ TROUBLES = {
 REFUSALS = [
     ("defragment", "check", "masternode3 is down"),
     *((kind, "lead a1", "masternode3 is down") for kind in REQUESTS),
-    *(
-        (kind, "defragment a2", why)
-        for kind in REQUESTS
-        for why in ("masternode3 is down", "it leads", "read-only")
-    ),
+    *((kind, "defragment a2", why) for kind in REQUESTS for why in ("masternode3 is down", "it leads")),
     ("nospace", "compact", "masternode3 is down"),
     ("nospace", "compact", "not raised any more"),
     ("nospace", "disarm", "disarms all at once"),

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from dataclasses import replace
 from pathlib import Path
 
@@ -18,10 +17,11 @@ from etcdtui.openshift.api_objects import ETCD
 from etcdtui.procedures.engine.procedure import Event, Finished, HostCommand, StepChanged, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.move_aside import move
-from etcdtui.procedures.replace import plan as replace_module
+from etcdtui.procedures.registry import rebuild
 from etcdtui.procedures.states import Choice, Ending, StepState
 from tests.procedures import FakeJobs, Human, run
 from tests.replacing import FakeApi, Situation, Willing, one_down
+from tests.support.records import record_plan
 from tests.views import NOW, endpoint, gone, member
 
 
@@ -107,9 +107,10 @@ def test_a_crash_loop_on_a_host_that_answers(tmp_path: Path) -> None:
 
 def test_the_released_record_still_finds_the_data_where_it_put_it() -> None:
     made = Situation(one_down(crashing=True)).plan()
-    told = json.loads(made.parameters["decided"])
+    run = record_plan(made)
+    (told,) = run.parameters["members"]
     assert told.pop("beside")
-    old = replace_module.rebuild("replace", made.id, "prod", {**made.parameters, "decided": json.dumps(told)})
+    old = rebuild(run)
     stamp = told["stamp"]
     assert old.step("aside").argv[-1] == f"/var/lib/etcd/member-replaced-{stamp}"
     assert made.step("aside").argv[-1] == f"/var/lib/etcd-replaced-{stamp}"

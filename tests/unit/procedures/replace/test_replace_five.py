@@ -20,7 +20,6 @@ from etcdtui.procedures.engine.procedure import StepChanged
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import resume
 from etcdtui.procedures.replace import guard_debt as debts
-from etcdtui.procedures.replace.decision import DECIDED, ReplaceDecision
 from etcdtui.procedures.states import Ending, StepState
 from tests.procedures import CutJournal, Killed, run
 from tests.replacing import FakeApi, Situation, Willing, machine, reply
@@ -139,7 +138,7 @@ def test_killed_at_any_line_it_goes_on(tmp_path: Path, cut: int) -> None:
 
 def test_what_was_decided_comes_back_from_the_record() -> None:
     made = Five().plan(FOUR, marked=[FOUR, FIVE])
-    first, second = ReplaceDecision.of(made.parameters), ReplaceDecision.of(made.parameters, f"{DECIDED} 2")
+    first, second = made.decided.members
     assert [m.id for m in first.together] == [m.id for m in second.together] == [FOUR, FIVE]
     assert (first.before, [m.id for m in first.after]) == ((), [FIVE])
     assert ([m.id for m in second.before], second.after) == ([FOUR], ())

@@ -101,19 +101,15 @@ def test_an_interrupted_one_goes_on_to_its_end(tmp_path: Path) -> None:
     assert sum("remove" in argv for argv in world.ran) == 1
 
 
-def test_nothing_is_resumed_or_paid_in_read_only(tmp_path: Path) -> None:
+def test_nothing_is_resumed_or_abandoned_in_read_only(tmp_path: Path) -> None:
     world = Opened()
     left_after(world, tmp_path, "guard off")
     world.read_only = True
     ours = operations(world, tmp_path)
     (found,) = ours.interrupted(look=False)
-    with pytest.raises(
-        NotAllowed, match=r"nothing is resumed\. “Replace masternode3 in prod” would go on at “"
-    ):
+    with pytest.raises(NotAllowed, match="read-only"):
         ours.resume(found)
-    with pytest.raises(NotAllowed, match="read-only: nothing is put back"):
-        ours.plan(debts.GuardRequest(ours.debts()[0]))
-    with pytest.raises(NotAllowed, match="read-only: the lock of this run cannot be released"):
+    with pytest.raises(NotAllowed, match="read-only"):
         ours.abandon(found, "Not needed.")
 
 
@@ -127,8 +123,7 @@ def test_nothing_is_resumed_by_the_command_line_in_read_only(
     monkeypatch.setattr(cli_resume, "opened", lambda config: nullcontext((world, ours)))
     assert cli_resume.resume(ClusterConfig("prod"), run_id, yes=True, as_json=False) == 2
     said = capsys.readouterr().out
-    assert said.startswith("refused   prod is opened read-only: nothing is resumed.")
-    assert "“Replace masternode3 in prod” would go on" in said and world.ran == []
+    assert said.startswith("refused   prod is opened read-only") and world.ran == []
 
 
 def test_a_debt_is_paid_from_the_screen(tmp_path: Path) -> None:

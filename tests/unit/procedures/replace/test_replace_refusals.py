@@ -21,7 +21,6 @@ from etcdtui.procedures.engine.procedure import Finished, Reporter, StepChanged,
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.replace.checks import others_well
 from etcdtui.procedures.replace.death_evidence import Sign, signs_of, signs_probed, weigh
-from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.stop_etcd import state_of
 from etcdtui.procedures.states import Choice, Ending, StepState
 from tests.procedures import FakeRunner, FakeWorld, Human, run
@@ -273,7 +272,7 @@ def test_no_machine_is_deleted_while_the_members_are_not_known(tmp_path: Path) -
 
 def test_nobody_is_called_healthy_who_is_not_known() -> None:
     world = Situation()
-    decided = ReplaceDecision.of(world.plan().parameters)
+    decided = world.plan().decided.members[0]
     assert others_well(decided)(cast(StepContext, world)).allowed
     shown(members=Reading(), endpoints=(), api=Reading())(world)
     assert not others_well(decided)(cast(StepContext, world)).allowed
@@ -400,7 +399,7 @@ def test_a_look_at_the_host_that_is_cut_off_says_nothing(said: str, status: int)
     world = Situation(one_down(crashing=True))
     runner = FakeRunner("masternode3")
     runner.on("etcdtui-state", out=said, status=status)
-    decided = ReplaceDecision.of(world.plan().parameters)
+    decided = world.plan().decided.members[0]
     assert state_of(decided, cast(StepContext, FakeWorld(world.shown, runner))) is None
 
 

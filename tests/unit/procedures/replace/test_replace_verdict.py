@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from dataclasses import replace
 from pathlib import Path
 from typing import cast
@@ -20,7 +19,6 @@ from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import resume
 from etcdtui.procedures.replace.death_evidence import signs_of
-from etcdtui.procedures.replace.decision import DECIDED, ReplaceDecision
 from etcdtui.procedures.replace.judgement import Standing
 from etcdtui.procedures.replace.verdict import judge_removal
 from etcdtui.procedures.states import Ending
@@ -196,11 +194,3 @@ def test_a_node_without_a_control_plane_label_is_no_missing_node(ready: bool) ->
     said = [sign.sentence for sign in signs_of(view, member(3))]
     assert not any("has no node" in sentence for sentence in said)
     assert any("not Ready" in sentence for sentence in said) is not ready
-
-
-def test_what_an_earlier_version_decided_is_still_read() -> None:
-    parameters = Situation().plan().parameters
-    document = json.loads(parameters[DECIDED])
-    for one in (document["target"], *document["members"]):
-        del one["apart"]
-    assert ReplaceDecision.of(parameters | {DECIDED: json.dumps(document)}) == ReplaceDecision.of(parameters)

@@ -20,7 +20,7 @@ from etcdtui.procedures.journal.report_files import keep
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.reports.incident import Incident, Timeline, markdown
 from etcdtui.procedures.reports.incident_chart import chart
-from tests.procedures import FakeWorld, run
+from tests.procedures import Decision, FakeWorld, run
 from tests.views import NOW, healthy, member
 
 DOWN = Finding(
@@ -77,7 +77,9 @@ def test_a_timeline_is_bounded_and_says_what_it_forgot() -> None:
 def test_all_that_is_known_is_in_it(tmp_path: Path) -> None:
     journal = Journal(tmp_path)
     step = Step("look", "Look at it", "To know.")
-    procedure = Procedure("maintenance", "maintenance-1", "prod", "Maintenance of masternode2", {}, (step,))
+    procedure = Procedure(
+        "maintenance", "maintenance-1", "prod", "Maintenance of masternode2", Decision(), (step,)
+    )
     run(procedure, journal, world=FakeWorld(healthy()))
     timeline = Timeline()
     timeline.take(NOW - 30, [DOWN])
@@ -97,7 +99,7 @@ def test_all_that_is_known_is_in_it(tmp_path: Path) -> None:
 
 def test_old_procedures_are_left_out(tmp_path: Path) -> None:
     journal = Journal(tmp_path)
-    procedure = Procedure("x", "x-1", "prod", "Long ago", {}, (Step("a", "A", "B"),))
+    procedure = Procedure("x", "x-1", "prod", "Long ago", Decision(), (Step("a", "A", "B"),))
     run(procedure, journal, world=FakeWorld(healthy()))
     later = replace(healthy(), now=time.time() + NOW + 90_000)
     assert "Long ago" not in markdown(incident(later), journal.runs())

@@ -12,7 +12,6 @@ from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift.operators import OPERATORS
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, StepContext
-from etcdtui.procedures.restore import plan as restore
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps import bring_up_api as restore_back
 from etcdtui.procedures.restore.steps import check_etcd as restore_etcd
@@ -26,7 +25,7 @@ from tests.views import NOW, endpoint, gone, healthy
 
 def decided() -> RestoreDecision:
     found = survivors(900, 900, 900, running=frozenset({1}))
-    return restore.decided_of(plan(looked(placed(revision=800), found=found)))
+    return plan(looked(placed(revision=800), found=found)).decided
 
 
 def member_list(*names: str) -> str:

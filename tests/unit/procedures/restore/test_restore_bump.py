@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import subprocess
 from dataclasses import replace
@@ -22,10 +21,9 @@ from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.releases import Bump
 from etcdtui.openshift.restore_scripts import parse_report, report_script
 from etcdtui.procedures.engine.procedure import Procedure
-from etcdtui.procedures.restore import plan as restore
 from etcdtui.procedures.restore import revision_bump as restore_bump
-from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.text import grouped
+from tests.support.records import rebuild_from_record
 from tests.unit.procedures.restore.test_restore_etcd_alone import made as newest
 from tests.unit.procedures.restore.test_restore_etcd_alone import seen as survey
 from tests.unit.procedures.restore.test_restore_plan import looked, lost, placed, plan, report, step_of
@@ -75,7 +73,7 @@ def test_which_etcd_can_raise_the_revision(version: str, can: bool | None, since
 def test_where_script_and_etcd_can_it_is_asked_for_with_the_words_of_its_header() -> None:
     told = made("3.5.14", "3.5.14", "3.5.14")
     run = step_of(told, "restore")
-    folder = restore.decided_of(told).folder
+    folder = told.decided.folder
     assert run.argv == (*ASKED, folder)
     assert any("is asked to raise the revision, which etcd 3.5.14 can" in said for said in told.reasons)
 
@@ -151,23 +149,21 @@ def test_after_an_earlier_restore_the_pod_does_not_reach_what_was_seen() -> None
 
 def test_it_is_recorded_and_a_record_of_before_goes_on_as_it_began() -> None:
     told = made("3.5.14", "3.5.14", "3.5.14")
-    again = restore.rebuild("restore", told.id, "prod", dict(told.parameters))
+    again = rebuild_from_record(told)
     assert [(s.key, s.argv, s.why) for s in again.steps] == [(s.key, s.argv, s.why) for s in told.steps]
-    record = json.loads(told.parameters["decided"])
-    del record["bump"], record["raising"]
-    older = RestoreDecision.of({"decided": json.dumps(record)})
+    older = rebuild_from_record(told, without=("bump", "raising")).decided
     assert restore_bump.command(older) == (*ASKED[:2], ASKED[-1], older.folder)
 
 
 def test_a_script_that_changed_since_the_plan_is_not_asked_for_what_it_does_not_know() -> None:
-    told = restore.decided_of(made("3.5.14", "3.5.14", "3.5.14"))
+    told = made("3.5.14", "3.5.14", "3.5.14").decided
     assert restore_bump.still_asked(told, report(1))
     assert not restore_bump.still_asked(told, report(1, script=OLD))
     assert restore_bump.still_asked(replace(told, bump=False), report(1, script=OLD))
 
 
 def test_the_script_is_started_with_the_variable(tmp_path: Path) -> None:
-    told = restore.decided_of(made("3.5.14", "3.5.14", "3.5.14"))
+    told = made("3.5.14", "3.5.14", "3.5.14").decided
     script = tmp_path / "cluster-restore.sh"
     script.write_text('#!/bin/sh\necho "$ETCD_ETCDCTL_RESTORE_ENABLE_BUMP $1 $$"\n')
     script.chmod(0o700)

@@ -246,7 +246,7 @@ def test_a_second_attempt_of_the_script_does_not_forget_what_the_first_has_moved
 
 def test_what_was_brought_and_the_fresh_backup_are_told_and_need_no_way_back(tmp_path: Path) -> None:
     fresh = replace(FROM_3, fresh=FreshBackup("masternode2", 4096))
-    planned = replace(made(), parameters=fresh.parameters())
+    planned = replace(made(), decided=fresh)
     run = run_of(tmp_path, *worked("deliver", "There."), *ended("fresh", "So."), procedure=planned)
     brought, backup = changes(run)
     assert (brought.host, backup.host) == ("masternode3", "masternode2")
@@ -394,7 +394,7 @@ def test_a_restore_that_ends_before_its_time_says_so(tmp_path: Path) -> None:
         ),
         command_step(key="aside masternode1", host="masternode2", argv=("false",), verify=Goal(yes())),
     )
-    short: Procedure = replace(made(), steps=steps, locks=False)
+    short: Procedure = replace(made(), steps=steps, lockless=True)
     runner = FakeRunner()
     runner.on("true")
     runner.on("false", status=1, err="mv: cannot stat\n")

@@ -207,7 +207,7 @@ def aborted(hosts: Restoring, key: str) -> None:
 
 def undo(hosts: Restoring) -> Procedure:
     made = restore_undo.plan(hosts.journal.read("restore-1"), procedure_id="undo-1", stamp="20260921-160000")
-    return replace(made, steps=tuple(s for s in made.steps if s.key != "quorum"), locks=False)
+    return replace(made, steps=tuple(s for s in made.steps if s.key != "quorum"), lockless=True)
 
 
 @pytest.mark.parametrize("key", STEPS)

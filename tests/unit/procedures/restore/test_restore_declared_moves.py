@@ -3,33 +3,26 @@
 from __future__ import annotations
 
 import json
-from pathlib import Path
 
 import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore import undo_plan
-from etcdtui.procedures.restore.decision import decided_by
 from etcdtui.procedures.restore.earlier_runs import newest_to_undo, refuse_undone
 from etcdtui.procedures.restore.steps import run_script
 from etcdtui.procedures.restore.undo_steps import Undo, undo_steps
 from tests.restoring import Restoring, decided
+from tests.support.records import read_released_headers
 from tests.unit.procedures.engine.test_restore_declared import PLANS
 
-RELEASED = [
-    json.loads(line)
-    for line in (Path(__file__).parents[3] / "data" / "released" / "journal.jsonl")
-    .read_text("utf-8")
-    .splitlines()
-]
+RELEASED = [*read_released_headers("2787d0b"), *read_released_headers("52cd7cf4")]
 RESTORES = [record for record in RELEASED if record["procedure"] in ("restore", "quorum-restore")]
 
 
-def returned(parameters, kind, *, ran=True):
+def returned(told, *, ran=True):
     """Host, target and possible sources of each file that the undo returns."""
-    told = decided_by(kind, parameters)
-    undo = Undo("20260921-160000", kind, ran, beside=told.beside)
+    undo = Undo("20260921-160000", ran, beside=told.beside)
     found = {}
     for step in undo_steps(told, undo):
         if "etcdtui-put-back" in step.argv:
@@ -46,7 +39,7 @@ def test_the_undo_returns_everything_that_a_step_declares_to_move(name):
     made = PLANS[name]
     moved = [change for step in made.steps for change in step.changes or () if change.kept or change.path]
     assert len(moved) > 3
-    back = returned(made.parameters, made.kind)
+    back = returned(made.decided)
     for change in moved:
         assert change.path, f"{change.what}: declare it by steps/moved_files, so that the undo returns it"
         there = back.get((change.host, change.path))
@@ -85,7 +78,7 @@ def test_a_restore_of_the_released_program_is_undone(record, tmp_path):
     (tmp_path / "old.jsonl").write_text("\n".join(lines) + "\n", "utf-8")
     journal = Journal(tmp_path)
     made = undo_plan.plan(journal.read("old"), procedure_id="undo-1", stamp="20260921-160000")
-    back = returned(made.parameters, record["procedure"])
+    back = returned(made.decided.before)
     assert moves
     for step in moves:
         if step["argv"][-1].endswith("disable-etcd.sh"):
@@ -106,8 +99,8 @@ def test_a_restore_of_the_released_program_is_undone(record, tmp_path):
 def test_before_the_script_ran_its_folders_are_left_alone():
     """They may hold the files of an earlier restore."""
     told = decided()
-    before = returned(told.parameters(), "restore", ran=False)
-    after = returned(told.parameters(), "restore")
+    before = returned(told, ran=False)
+    after = returned(told)
     for path in (told.recovery.data, told.recovery.manifest("kube-apiserver")):
         at = (told.recovery.host, path)
         assert len(after[at]) > 1 and before[at] == after[at][-1:]

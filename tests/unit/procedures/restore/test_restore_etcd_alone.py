@@ -24,13 +24,13 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
-from etcdtui.procedures.restore import plan as restore
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.host_state import all_stopped
 from etcdtui.procedures.restore.script_output import heard
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.restore.survey import Survey
 from tests.procedures import FakeWorld
+from tests.support.records import rebuild_from_record
 from tests.unit.procedures.restore.test_restore_plan import (
     keys,
     looked,
@@ -61,7 +61,7 @@ def made() -> Procedure:
 
 
 def decided() -> RestoreDecision:
-    return restore.decided_of(made())
+    return made().decided
 
 
 # -- the plan
@@ -92,18 +92,18 @@ def test_where_the_script_is_missing_its_manifest_is_moved_by_us() -> None:
 def test_one_host_that_is_updated_already_does_not_change_the_way_of_the_recovery_host() -> None:
     reports = {n: report(n, **({"script": SCRIPT, "beside": BESIDE} if n == 1 else {})) for n in (1, 2, 3)}
     found = survivors(900, 900, 900, running=frozenset({3}))
-    told = restore.decided_of(plan(looked(placed(), reports=reports, found=found), host="masternode3"))
+    told = plan(looked(placed(), reports=reports, found=found), host="masternode3").decided
     assert not told.etcd_only and not any(m.disabled for m in told.others)
     assert not decided().recovery.disabled and all(m.disabled for m in decided().others)
 
 
 def test_it_is_made_again_from_its_record_step_by_step() -> None:
     first = made()
-    again = restore.rebuild("restore", first.id, "prod", dict(first.parameters))
+    again = rebuild_from_record(first)
     assert [(s.key, s.host, s.argv, s.gate) for s in again.steps] == [
         (s.key, s.host, s.argv, s.gate) for s in first.steps
     ]
-    assert restore.decided_of(again) == restore.decided_of(first)
+    assert again.decided == first.decided
 
 
 def test_every_step_has_an_estimate_and_the_patch_is_shown() -> None:

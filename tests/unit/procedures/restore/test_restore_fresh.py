@@ -14,7 +14,6 @@ from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from etcdtui.procedures.engine.procedure import HostJob, Step, StepContext, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.restore import plan as restore
 from etcdtui.procedures.restore.decision import FreshBackup
 from etcdtui.procedures.restore.steps import safety_backup as restore_fresh
 from etcdtui.procedures.states import Choice, Ending, StepState
@@ -38,7 +37,7 @@ def test_it_is_taken_from_the_living_member_with_the_newest_data() -> None:
     assert step.argv[-2:] == ("/usr/local/bin/cluster-backup.sh", folder)
     keys = [s.key for s in made.steps]
     assert keys.index("fresh") < keys.index("begin")
-    assert restore.decided_of(made).fresh.host == "masternode2"
+    assert made.decided.fresh.host == "masternode2"
 
 
 def test_where_nothing_lives_or_its_host_is_not_reached_that_is_said_and_goes_on() -> None:

@@ -79,8 +79,9 @@ def test_a_restore_before_another_one_is_undone_after_it(tmp_path: Path) -> None
     operations, first = kept(tmp_path, *ended("stop etcd masternode1", f"{ASIDE}."))
     journal = Journal(tmp_path / "journal")
     journal.abandon(first.id, "Another backup is better.", NOW)
-    parameters = {key: value.replace(*STAMPS) for key, value in first.parameters.items()}
-    second = replace(first, id="restore-2", title="Restore it again", parameters=parameters)
+    second = replace(
+        first, id="restore-2", title="Restore it again", decided=replace(first.decided, stamp=STAMPS[1])
+    )
     record, _ = journal.begin(second, NOW + 60)
     for one in ended("stop etcd masternode1", f"{ASIDE.replace(*STAMPS)}."):
         record.write(NOW + 61, one.kind, one.step, **one.facts)

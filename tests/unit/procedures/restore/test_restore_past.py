@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from dataclasses import replace
 from typing import Any, cast
 
@@ -12,7 +11,7 @@ from etcdtui.errors import EtcdTuiError, Forbidden, UnexpectedOutput
 from etcdtui.openshift import watches
 from etcdtui.openshift.watches import WatchResult
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, StepContext
-from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.steps import final_checks as restore_end
 from etcdtui.procedures.restore.steps import report as restore_report
 from etcdtui.procedures.restore.steps import run_script as restore_run
@@ -178,11 +177,6 @@ def test_a_survivor_that_had_everything_leaves_nobody_behind_although_nothing_is
 
 def test_without_an_api_nothing_is_tried() -> None:
     assert restore_past.watch_step(replace(decided(), api=False)) == ()
-
-
-def test_a_record_may_say_whether_a_watch_is_tested() -> None:
-    record = json.loads(decided().parameters()["decided"]) | {"watches": True}
-    assert RestoreDecision.of({"decided": json.dumps(record)}) == decided()
 
 
 def test_the_first_error_counts_and_what_is_no_watch_is_none() -> None:

@@ -28,6 +28,7 @@ from etcdtui.procedures.restore.choose import needs
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.states import GateKind
+from tests.support.records import rebuild_from_record
 from tests.views import NAMES, NOW, api, endpoint, gone, healthy, host, leaderless, member
 
 FILES = Path(etcdtui.lab.__file__).parent / "files"
@@ -132,7 +133,7 @@ def plan(seen: Survey, **wanted: str) -> Procedure:
 
 
 def decided(seen: Survey, **wanted: str) -> RestoreDecision:
-    return restore.decided_of(plan(seen, **wanted))
+    return plan(seen, **wanted).decided
 
 
 def keys(made: Procedure) -> list[str]:
@@ -172,11 +173,6 @@ def test_without_any_and_with_an_unknown_stamp_it_is_refused() -> None:
         plan(looked())
     with pytest.raises(NotAllowed, match="No backup is called"):
         plan(looked(placed()), backup="2020-01-01_000000")
-
-
-def test_read_only_refuses() -> None:
-    with pytest.raises(NotAllowed, match="read-only"):
-        plan(looked(placed(), view=lost(read_only=True)))
 
 
 def test_another_release_has_to_be_typed_and_so_has_an_unknown_one() -> None:
@@ -232,7 +228,7 @@ def test_a_cluster_of_which_nobody_can_tell_has_to_be_typed_too() -> None:
 def test_a_host_whose_member_lives_comes_before_newer_data_and_a_near_copy() -> None:
     found = survivors(900, 950, 900, running=frozenset({3}))
     made = plan(looked(placed(), found=found))
-    assert restore.decided_of(made).recovery.host == "masternode3"
+    assert made.decided.recovery.host == "masternode3"
     assert any(r.startswith("masternode3: SSH ok") for r in made.reasons)
     assert decided(looked(placed(), found=found), host="masternode1").recovery.host == "masternode1"
 
@@ -423,7 +419,7 @@ def test_a_host_that_does_not_answer_has_to_be_off_by_somebodys_word() -> None:
     silent = replace(host(2), link=Reading(None, None, Problem(Fault.SILENT, "No answer."), NOW - 60))
     seen = looked(placed(), view=lost(hosts=(host(1), silent, host(3))), reports={2: "No answer."})
     made = plan(seen, host="masternode3")
-    assert [m.host for m in restore.decided_of(made).off] == ["masternode2"]
+    assert [m.host for m in made.decided.off] == ["masternode2"]
     step = step_of(made, "off masternode2")
     assert step.gate.phrase == "masternode2 is off" and not step.skippable
     assert not any(key.startswith("stop") and key.endswith("masternode2") for key in keys(made))
@@ -436,7 +432,7 @@ def test_with_hosts_that_are_off_the_end_is_done_but_not_whole() -> None:
     told = {1: "No answer.", 2: "No answer."}
     both = plan(looked(placed(), view=lost(hosts=(*off, host(3))), reports=told), host="masternode3")
     assert both.left == "2 control plane nodes are missing"
-    assert restore.rebuild("restore", both.id, "prod", dict(both.parameters)).left == both.left
+    assert rebuild_from_record(both).left == both.left
     one = plan(looked(placed(), view=lost(hosts=(host(1), off[1], host(3))), reports={2: "No answer."}))
     assert one.left == "1 control plane node is missing"
     assert plan(looked(placed())).left == ""
@@ -456,10 +452,10 @@ def test_one_number_says_everywhere_what_the_newest_data_has_beyond_the_backup()
     made = plan(seen)
     assert "50 revisions on masternode1 are lost" in step_of(made, "accept newer").why
     assert step_of(made, "accept newer").gate.phrase == "lose 50 revisions"
-    told = restore.decided_of(made)
+    told = made.decided
     assert told.lost.startswith("50 revisions that masternode1 has, and 50 more seen before: ")
     assert told.highest_revision == 900, "who watches the API may remember that one"
-    assert restore.decided_of(plan(looked(placed()))).lost.startswith("100 revisions: ")
+    assert plan(looked(placed())).decided.lost.startswith("100 revisions: ")
 
 
 def test_a_cluster_that_has_the_name_of_its_host_is_told_from_it() -> None:
@@ -480,14 +476,10 @@ def test_without_a_kubeconfig_the_rollouts_are_left_to_the_human_in_full() -> No
 
 def test_it_is_made_again_from_its_record_step_by_step() -> None:
     made = plan(looked(placed(version="4.16.2")))
-    again = restore.rebuild("restore", made.id, "prod", dict(made.parameters))
+    again = rebuild_from_record(made)
     assert [(s.key, s.host, s.argv, s.gate) for s in again.steps] == [
         (s.key, s.host, s.argv, s.gate) for s in made.steps
     ]
-    with pytest.raises(ValueError, match="no restore"):
-        restore.rebuild("backup", made.id, "prod", dict(made.parameters))
-    with pytest.raises((KeyError, ValueError)):
-        restore.rebuild("restore", made.id, "prod", {"decided": "{}"})
 
 
 def test_every_step_has_an_estimate() -> None:

@@ -18,7 +18,6 @@ from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.restore_scripts import HostReport
-from etcdtui.procedures import registry
 from etcdtui.procedures.engine.procedure import HostJob, Procedure, StepContext
 from etcdtui.procedures.restore import quorum_plan as restore_quorum
 from etcdtui.procedures.restore import undo_plan as restore_undo
@@ -28,6 +27,7 @@ from etcdtui.procedures.restore.steps.run_script import safe_steps
 from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.states import GateKind
 from tests.procedures import FakeRunner, FakeWorld
+from tests.support.records import rebuild_from_record, store
 from tests.unit.procedures.restore.test_restore_back import member_list, status
 from tests.unit.procedures.restore.test_restore_etcd_alone import BESIDE, SCRIPT, newest, place, stopped_by
 from tests.unit.procedures.restore.test_restore_plan import keys, looked, lost, report, survivors
@@ -60,7 +60,7 @@ def plan(told: Survey, host: str | None = None) -> Procedure:
 
 
 def decided(told: Survey, host: str | None = None) -> QuorumDecision:
-    return QuorumDecision.of(plan(told, host).parameters)
+    return plan(told, host).decided
 
 
 # -- what is planned
@@ -68,7 +68,7 @@ def decided(told: Survey, host: str | None = None) -> QuorumDecision:
 
 def test_the_newest_data_goes_on_and_no_backup_is_needed() -> None:
     made = plan(seen(900, 950, 900))
-    told = QuorumDecision.of(made.parameters)
+    told = made.decided
     assert told.recovery.host == "masternode2" and told.revision == 950 and told.accept == ()
     assert told.lost == "nothing: masternode2 has the newest data"
     assert made.kind == "quorum-restore" and made.locks
@@ -105,14 +105,14 @@ def test_data_that_nobody_sees_has_to_be_accepted_and_its_host_to_be_off() -> No
     )
     view = lost(hosts=(host(1), silent, host(3)))
     made = plan(seen(view=view, found=found, reports={2: "No answer."}))
-    told = QuorumDecision.of(made.parameters)
+    told = made.decided
     assert told.recovery.host == "masternode1"
     assert [a.phrase for a in told.accept] == ["go on without masternode2"]
     assert made.step("off masternode2").gate.phrase == "masternode2 is off"
     view = lost(hosts=(host(1), silent, replace(silent, name="masternode3", address="192.168.50.13")))
     found = (found[0], found[1], Survivor("masternode3", "masternode3", trouble="No answer."))
     made = plan(seen(view=view, found=found, reports={2: "No answer.", 3: "No answer."}))
-    phrases = [a.phrase for a in QuorumDecision.of(made.parameters).accept]
+    phrases = [a.phrase for a in made.decided.accept]
     assert phrases == ["go on without masternode2 and masternode3"]
     assert "masternode2 and masternode3: not waited for" in made.step("redeploy etcd").why
     assert made.step("members").title == "Check the member of masternode1"
@@ -142,8 +142,6 @@ def test_no_step_speaks_of_a_backup_from_which_nothing_is_restored() -> None:
 def test_a_cluster_with_its_quorum_needs_none() -> None:
     with pytest.raises(NotAllowed, match="prod has quorum"):
         plan(seen(view=healthy()))
-    with pytest.raises(NotAllowed, match="read-only"):
-        plan(seen(view=lost(read_only=True)))
 
 
 def test_a_cluster_that_may_have_its_quorum_needs_none_either() -> None:
@@ -175,14 +173,10 @@ def test_a_host_without_data_of_this_cluster_does_not_go_on() -> None:
 
 def test_it_is_made_again_from_its_record_step_by_step() -> None:
     made = plan(seen(900, 950, 940), "masternode3")
-    rebuild = registry.rebuild_of("quorum-restore")
-    assert rebuild is not None
-    again = rebuild("quorum-restore", made.id, "prod", dict(made.parameters))
+    again = rebuild_from_record(made)
     assert [(s.key, s.host, s.argv, s.gate) for s in again.steps] == [
         (s.key, s.host, s.argv, s.gate) for s in made.steps
     ]
-    with pytest.raises(ValueError, match="no quorum restore"):
-        rebuild("restore", made.id, "prod", dict(made.parameters))
 
 
 # -- what the adviser says
@@ -221,13 +215,13 @@ def quorum(place: Place) -> QuorumDecision:
 
 def run_step(place: Place) -> list[str]:
     """What forbids the script now."""
-    step = next(s for s in restore_quorum._procedure("q", quorum(place), ()).steps if s.key == "restore")
+    step = next(s for s in restore_quorum.build("q", "prod", quorum(place), ()).steps if s.key == "restore")
     return [v.reason for check in step.prechecks if not (v := check(place.context)).allowed]
 
 
 def stopped(place: Place) -> None:
     place.runs()
-    for step in restore_quorum._procedure("q", quorum(place), ()).steps:
+    for step in restore_quorum.build("q", "prod", quorum(place), ()).steps:
         if step.key.startswith(("stop", "aside", "safe")):
             subprocess.run(step.argv, capture_output=True, check=True)
 
@@ -252,13 +246,13 @@ def test_an_etcd_with_less_than_its_data_had_is_not_its_data(monkeypatch: pytest
     runner = FakeRunner("masternode2")
     monkeypatch.setattr(quorum_script, "access_of", lambda decided, world: ClientAccess())
     runner.on("member", "list", out=member_list("masternode2"))
-    step = restore_quorum._procedure("q", told, ()).step("etcd")
+    step = restore_quorum.build("q", "prod", told, ()).step("etcd")
     assert step.verify is not None
     world = cast(StepContext, FakeWorld(healthy(), runner))
     runner.on("endpoint", "status", out=status(cast(Any, told), revision=960))
     assert "No data is lost" in step.verify.check(world).reason
     given = (
-        restore_quorum._procedure("q", decided(seen(900, 950, 970), "masternode2"), ()).step("etcd").verify
+        restore_quorum.build("q", "prod", decided(seen(900, 950, 970), "masternode2"), ()).step("etcd").verify
     )
     assert given is not None and "Lost: 20 revisions of masternode3." in given.check(world).reason
     runner.on("endpoint", "status", out=status(cast(Any, told), revision=949))
@@ -278,7 +272,7 @@ def test_the_way_back_knows_it_and_the_hosts_own_script(newest: Place) -> None:
     run = replace(
         run_of(newest, ["stop etcd masternode2", "safe", "restore"]),
         kind="quorum-restore",
-        parameters=quorum(newest).parameters(),
+        parameters=store(quorum(newest)),
     )
     made = restore_undo.plan(run, procedure_id="undo-1", stamp="20260921-160000")
     assert made.title == "Undo the quorum restore on masternode1"
@@ -289,7 +283,7 @@ def test_the_way_back_knows_it_and_the_hosts_own_script(newest: Place) -> None:
     old_again(newest.two)
     assert one.at("/etc/kubernetes/manifests/etcd-pod.yaml").read_text() == "etcd"
     assert one.at("/var/lib/etcd-restore-20260921-160000/old").read_text() == "written on"
-    again = restore_undo.rebuild(restore_undo.KIND, made.id, "prod", made.parameters)
+    again = rebuild_from_record(made)
     assert [(s.key, s.argv) for s in again.steps] == [(s.key, s.argv) for s in made.steps]
 
 
@@ -299,7 +293,7 @@ def test_the_way_back_before_the_script_ran_moves_the_data_nowhere(newest: Place
     run = replace(
         run_of(newest, ["stop etcd masternode2", "safe"]),
         kind="quorum-restore",
-        parameters=quorum(newest).parameters(),
+        parameters=store(quorum(newest)),
     )
     carry_out(newest, restore_undo.plan(run, procedure_id="undo-1", stamp="20260921-160000"))
     old_again(newest.one)

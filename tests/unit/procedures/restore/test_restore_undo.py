@@ -10,7 +10,7 @@ import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.engine.procedure import HostCommand, Procedure, Step
-from etcdtui.procedures.journal.reader import Entry, RunRecord, Who
+from etcdtui.procedures.journal.reader import Entry, RunRecord
 from etcdtui.procedures.move_aside import move
 from etcdtui.procedures.restore import undo_plan as restore_undo
 from etcdtui.procedures.restore import undo_steps
@@ -18,6 +18,7 @@ from etcdtui.procedures.restore.decision import PODS
 from etcdtui.procedures.restore.step_order import steps_of
 from etcdtui.procedures.restore.steps.moved_files import moved
 from etcdtui.procedures.states import GateKind
+from tests.support.records import make_record, rebuild_from_record, store
 from tests.unit.procedures.restore.test_restore_steps import Host, Place, place
 
 pytestmark = pytest.mark.long
@@ -36,20 +37,7 @@ def run_of(
     entries.append(Entry("r", 3.0, "finished", "", {"ending": "stopped", "sentence": "Stopped."}))
     if abandoned:
         entries.append(Entry("r", 4.0, "abandoned", "", {"reason": "Put back."}))
-    who = Who("kim", "laptop", 1, "")
-    return RunRecord(
-        "restore-1",
-        "restore",
-        "prod",
-        "Restore prod",
-        place.decided.parameters(),
-        (),
-        1.0,
-        who,
-        "1",
-        tuple(entries),
-        Path("/nowhere"),
-    )
+    return make_record("restore", store(place.decided), entries)
 
 
 def undo(place: Place, done: Sequence[str]) -> Procedure:
@@ -135,7 +123,7 @@ def test_the_first_step_wants_the_cluster_named_and_nothing_is_deleted(place: Pl
     gate = made.steps[0].gate
     assert gate.kind is GateKind.PHRASE and gate.phrase == "put prod back"
     assert all("rm" not in step.argv for step in made.steps) and made.locks
-    again = restore_undo.rebuild(restore_undo.KIND, made.id, "prod", made.parameters)
+    again = rebuild_from_record(made)
     assert [(s.key, s.argv) for s in again.steps] == [(s.key, s.argv) for s in made.steps]
 
 

@@ -21,6 +21,7 @@ from etcdtui.procedures.restore.undo_steps import quorum_step
 from etcdtui.remote.runner import Runner
 from tests.procedures import FakeRunner
 from tests.restoring import Node, Restoring
+from tests.support.records import rebuild_from_record
 from tests.unit.procedures.restore.test_restore_steps import Place, place
 from tests.unit.procedures.restore.test_restore_undo import run_of
 from tests.views import endpoint, gone, healthy
@@ -75,7 +76,7 @@ def test_a_job_that_lives_holds_the_way_back_whatever_an_earlier_attempt_came_to
     place.world.runners = cast(Any, {"masternode1": node})
     check = made.steps[0].prechecks[0]
     assert not check(place.context).allowed
-    again = restore_undo.rebuild(restore_undo.KIND, made.id, "prod", made.parameters)
+    again = rebuild_from_record(made)
     assert not again.steps[0].prechecks[0](place.context).allowed
     node.jobs[job] = "ended"
     assert check(place.context).allowed
@@ -175,7 +176,7 @@ def test_a_host_that_had_no_data_gets_none_of_the_restored_cluster(place: Place)
     keys = [step.key for step in made.steps]
     assert "data masternode1" in keys and "data masternode2" not in keys
     assert "manifest etcd masternode2" in keys and len(made.step("manifest etcd masternode2").prechecks) == 1
-    again = restore_undo.rebuild(restore_undo.KIND, made.id, "prod", made.parameters)
+    again = rebuild_from_record(made)
     assert [step.key for step in again.steps] == keys
 
 

@@ -25,6 +25,7 @@ from etcdtui.ui.procedure.facts import facts
 from etcdtui.ui.procedure.run_state import ShownRun
 from tests.procedures import FakeWorld, Human, limit_patience, procedure, run
 from tests.replacing import FakeApi
+from tests.support.records import rebuild_from_record
 from tests.unit.procedures.node_csrs.test_replace_csrs import asked
 from tests.unit.procedures.restore.test_restore_back import decided
 from tests.views import NAMES, healthy
@@ -247,7 +248,7 @@ def test_by_themselves_requests_of_known_nodes_are_approved_and_strangers_are_le
     finished, _ = run(made, Journal(tmp_path), world=world, human=human)
     assert finished.ending is Ending.DONE and "csr-ours" in finished.sentence
     assert approved(world) == ["csr-ours"]
-    again = node_requests.rebuild("requests", made.id, made.cluster, made.parameters)
+    again = rebuild_from_record(made)
     assert [s.key for s in again.steps] == [s.key for s in made.steps]
 
 
@@ -257,8 +258,6 @@ def test_nothing_to_approve_and_nobody_to_approve_it(world: FakeWorld) -> None:
         NotAllowed, match=r"No certificate request of a known node waits. Not approved here: csr-str"
     ):
         node_requests.plan(world.view(), world, procedure_id="requests-1")
-    with pytest.raises(NotAllowed, match="opened read-only: no certificate request is approved"):
-        node_requests.plan(healthy(read_only=True), world, procedure_id="requests-1")
     deaf = FakeWorld(healthy())
     with pytest.raises(NotAllowed, match="The certificate requests cannot be read: No API is configured"):
         node_requests.plan(deaf.view(), deaf, procedure_id="requests-1")
@@ -285,7 +284,7 @@ def test_a_repair_of_one_node_continues_until_it_is_ready(
         )
     )
     made = node_requests.plan(world.view(), world, procedure_id="requests-1", node="masternode3")
-    made = node_requests.rebuild("requests", made.id, made.cluster, made.parameters)
+    made = rebuild_from_record(made)
     finished, _ = run(made, Journal(tmp_path), world=world, human=human)
     assert finished.ending is Ending.DONE and "masternode3 is Ready" in finished.sentence
     assert approved(world) == ["csr-client", "csr-serving"]

@@ -13,16 +13,12 @@ from etcdtui.model.backups.locations import BackupCopy
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.readings import Reading
-from etcdtui.monitoring import Cluster
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.procedure import Procedure, StepChanged, StepContext
-from etcdtui.procedures.interruptions import Interruption
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.restore.steps.stop_hosts import off_steps, still_lost, stop_steps
-from etcdtui.procedures.restore.undo_plan import UndoRequest
-from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.remote import lock
 from etcdtui.remote.local import LocalRunner
@@ -68,27 +64,6 @@ def test_too_little_disk_has_no_plan() -> None:
     full = {n: report(n, disks=FULL) for n in (1, 2, 3)}
     with pytest.raises(NotAllowed, match="are needed"):
         plan(looked(placed(), reports=full))
-
-
-def test_read_only_has_no_plan_and_goes_on_with_none(tmp_path: Path) -> None:
-    with pytest.raises(NotAllowed, match="opened read-only"):
-        plan(looked(placed(), view=lost(read_only=True)))
-
-    class ReadOnly:
-        name, read_only = "prod", True
-
-        def now(self) -> float:
-            return 1.0
-
-        def view(self) -> ClusterView:
-            return healthy()
-
-    Restoring(tmp_path / "journal").run()
-    operations = Operations(cast(Cluster, ReadOnly()), tmp_path)
-    with pytest.raises(NotAllowed, match="nothing is resumed"):
-        operations.resume(Interruption("restore-1", "", ""))
-    with pytest.raises(NotAllowed, match="nothing is put back"):
-        operations.plan(UndoRequest("restore-1"))
 
 
 # -- what has to be typed
@@ -212,7 +187,7 @@ def test_another_operator_at_work_refuses_before_anything_is_done(place: Place, 
     claim = Claim("replace-of-john", "john@desk", "Replace masternode2", "prod")
     lock.take(runner, layout, claim, 10.0)
     change = command_step(host="masternode1", argv=("touch", str(tmp_path / "touched")))
-    made = replace(plain(change), locks=True, kind="restore")
+    made = replace(plain(change), kind="restore")
     place.world.shown = healthy(hosts=tuple(h for h in healthy().hosts if h.name == "masternode1"))
     finished, human = run(made, Journal(tmp_path / "j"), world=place.world)
     assert finished.ending is Ending.REFUSED, human.questions

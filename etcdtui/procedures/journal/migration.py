@@ -1,0 +1,153 @@
+"""Reads the records of released versions: parameters of schema 1, and steps without named facts.
+
+Schema 1 kept a run's decision as a map of strings, some of them JSON. Files are never rewritten.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+from collections.abc import Mapping
+from dataclasses import asdict
+from typing import Any, Final
+
+from etcdtui.model.backups.retention import rule_of_words
+
+Stored = Mapping[str, str]
+Document = dict[str, Any]
+
+_RESTORE_FIELDS: Final = {
+    "stopped": "moved_manifests",
+    "kept": "moved_data",
+    "seen": "highest_revision",
+    "alone": "etcd_only",
+    "waits": "waiting_pods",
+}
+
+
+def migrate_parameters(kind: str, old: Stored) -> Document:
+    """The parameters of schema 1 as schema 2 has them. Raises the errors of parsing a damaged record."""
+    pods = dict(pair.split("=") for pair in old.get("debug_pods", "").split(",") if pair)
+    return _migrate_decision(kind, old) | {"debug_pods": pods}
+
+
+def _migrate_decision(kind: str, old: Stored) -> Document:
+    match kind:
+        case "backup" | "bring":
+            return _migrate_backup(old)
+        case "debt":
+            return {"overrides": json.loads(old["overrides"])}
+        case "defragment":
+            return {"turns": json.loads(old["turns"])}
+        case "fetch":
+            return {**old, "encrypted": bool(old["encrypted"])}
+        case "leadership":
+            return {**old, "leader": int(old["leader"], 16), "move": _migrate_move(old)}
+        case "leftovers":
+            return {"hosts": json.loads(old["decided"])}
+        case "maintenance":
+            return {**old, "member": int(old["member"], 16), "move": _migrate_move(old)}
+        case "nospace":
+            return {**json.loads(old["decided"]), "turns": json.loads(old["turns"]), **_migrate_offer(old)}
+        case "prune":
+            return {"rules": _migrate_rules(old)}
+        case "repair":
+            return _migrate_repair(json.loads(old["decided"]))
+        case "replace":
+            first = json.loads(old["decided"])
+            others = [json.loads(old[f"decided {n + 1}"]) for n in range(1, len(first.get("together", ())))]
+            return {"members": [first, *others], **_migrate_offer(old)}
+        case "restore" | "quorum-restore":
+            return _migrate_restore(old)
+        case "restore-undone":
+            undo = json.loads(old["undo"])
+            undo["open"] = [{**job, "job": job} for job in undo.get("open", ())]
+            which = "quorum" if undo.get("kind") == "quorum-restore" else "restore"
+            return {"undo": undo, which: _migrate_restore(old)}
+        case "upload":
+            return {**old, "stores": json.loads(old["stores"])}
+    return dict(old)
+
+
+def _migrate_backup(old: Stored) -> Document:
+    paths = {"backups": old["folder"], "backup_script": old["script"], "jobs": old["jobs"]}
+    return {
+        **old,
+        **{name: int(old[name]) for name in ("need", "expected", "in_use")},
+        "layout": paths | {"sudo": shlex.split(old["sudo"])},
+        "stores": json.loads(old["stores"]),
+        "thin": old["thin"] == "1",
+        "rules": _migrate_rules(old),
+    }
+
+
+def _migrate_offer(old: Stored) -> Document:
+    """The backup that another procedure offers first."""
+    offered = {key.removeprefix("backup "): value for key, value in old.items() if key.startswith("backup ")}
+    return {"backup": _migrate_backup(offered) if offered else None}
+
+
+def _migrate_rules(old: Stored) -> Document | None:
+    def parse(words: str) -> Document:
+        return asdict(rule_of_words(words)) if words else {}
+
+    if not old.get("rules"):
+        return None
+    rules = json.loads(old["rules"])
+    stores = {name: parse(words) for name, words in rules["stores"].items()}
+    return {"here": parse(rules["here"]), "hosts": parse(rules["hosts"]), "stores": stores}
+
+
+def _migrate_move(old: Stored) -> Document | None:
+    if "move_to" not in old:
+        return None
+    names = {"name": old["move_name"], "host": old["move_host"]}
+    return names | {"to": int(old["move_to"], 16), "argv": shlex.split(old["move_argv"])}
+
+
+def _migrate_repair(decided: Document) -> Document:
+    decided |= decided.get("platform", {})
+    for name in ("ours", "largest"):
+        decided[name] = [{"path": path, "size": size} for path, size in decided.get(name, ())]
+    return decided | {"cause": decided["cause"].replace(" ", "-")}
+
+
+def _migrate_restore(old: Stored) -> Document:
+    decided = {_RESTORE_FIELDS.get(name, name): value for name, value in json.loads(old["decided"]).items()}
+    return decided | {"lost": decided["lost"].removeprefix("Lost is ")}
+
+
+# -- steps without named facts
+
+_REVISION = re.compile(r"\brevision (\d+(?:\u202f\d{3})*)")
+_PATH = re.compile(r"(?<![\w/])/[^\s,;:]+")
+_WATCH = re.compile(r"A watch from (?:revision [\d\u202f]+|before) (.+)")
+_WATCHES: Final = {  # result -> how its sentence continued
+    "GONE": "was answered with 410 Gone",
+    "SILENT": "stayed silent",
+    "CHANGES": "was told of changes, and not to list anew",
+    "ERROR": "was answered with an error",
+    "UNTRIED": "was not tried out",
+}
+_NO_DATA: Final = "There is no data of etcd on"
+_NOT_NEEDED: Final = "Passed over: "
+_DECLINED: Final = "Skipped: you said no."
+
+
+def facts_in_sentence(sentence: str) -> Mapping[str, Any]:
+    """The facts needed by later steps and by the undo of a restore."""
+    facts: dict[str, Any] = {"paths": [path.rstrip(".") for path in _PATH.findall(sentence)]}
+    if revision := _REVISION.search(sentence):
+        facts["revision"] = int("".join(c for c in revision[1] if c.isdigit()))
+    if watch := _WATCH.match(sentence):
+        facts["answer"] = next(
+            (name for name, beginning in _WATCHES.items() if watch[1].startswith(beginning)), None
+        )
+    if sentence.startswith(_NO_DATA):
+        facts["no_data"] = True
+    if sentence.startswith(_NOT_NEEDED):
+        facts["not_needed"] = True
+    if sentence == _DECLINED:
+        facts["declined"] = True
+    return facts

@@ -1,0 +1,46 @@
+"""Records of runs, as the journal would hand them back."""
+
+import json
+from pathlib import Path
+
+import msgspec
+
+from etcdtui.config.operator_process import Who
+from etcdtui.procedures.journal.reader import RunRecord
+from etcdtui.procedures.registry import rebuild
+
+RELEASED = Path(__file__).parents[1] / "data" / "released"
+
+
+def store(decided):
+    """A decision as the parameters of a header."""
+    return json.loads(json.dumps(msgspec.to_builtins(decided)))
+
+
+def make_record(
+    kind, parameters, entries=(), *, run_id="restore-1", title="Restore prod", steps=(), schema=2
+):
+    who, path = Who("kim", "laptop", 1), Path("/nowhere")
+    return RunRecord(
+        run_id, kind, "prod", title, parameters, steps, 1.0, who, "1", tuple(entries), path, 0, schema
+    )
+
+
+def record_plan(made, entries=()):
+    header = made.header()
+    return make_record(
+        made.kind, store(header.parameters), entries, run_id=made.id, title=made.title, steps=header.steps
+    )
+
+
+def rebuild_from_record(made, *, without=()):
+    """The plan as it comes back from the journal; ``without``: fields that an older version did not have."""
+    run = record_plan(made)
+    for name in without:
+        del run.parameters[name]
+    return rebuild(run)
+
+
+def read_released_headers(commit):
+    lines = (RELEASED / f"journal-{commit}.jsonl").read_text("utf-8").splitlines()
+    return [json.loads(line) for line in lines]

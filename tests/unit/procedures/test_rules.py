@@ -1,0 +1,60 @@
+"""Rules that hold for every kind of procedure, because the engine applies them."""
+
+from dataclasses import replace
+from importlib import import_module
+from typing import get_type_hints
+
+import pytest
+
+from etcdtui.errors import NotAllowed
+from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.kinds import KINDS
+from etcdtui.procedures.states import Ending
+from etcdtui.refusals import Refusal
+from tests.procedures import FakeJobs, FakeWorld, check_step, command_step, job_step, plan_of, procedure, run
+from tests.views import healthy
+
+READING = {"fetch", "maintenance"}
+
+
+def import_kind(kind):
+    return import_module(f"etcdtui.procedures.{KINDS[kind].module}")
+
+
+def find_request(kind):
+    (request,) = (
+        found
+        for found in vars(import_kind(kind)).values()
+        if isinstance(found, type) and vars(found).get("kind") == kind
+    )
+    return request
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_kind_has_a_request_and_a_typed_decision(kind):
+    assert callable(find_request(kind).plan)
+    assert hasattr(get_type_hints(import_kind(kind).build)["decided"], "__dataclass_fields__")
+
+
+@pytest.mark.parametrize("kind", sorted(set(KINDS) - READING))
+def test_request_is_refused_before_planning_when_read_only(kind):
+    request = object.__new__(find_request(kind))  # without arguments: planning it would fail
+    with pytest.raises(NotAllowed) as refusal:
+        plan_of(request, FakeWorld(healthy(read_only=True)))
+    assert refusal.value.code is Refusal.READ_ONLY
+
+
+@pytest.mark.parametrize("step", [command_step(), job_step()])
+@pytest.mark.parametrize("kind", [*KINDS, "forgotten"])
+def test_engine_runs_no_command_when_read_only(kind, step, tmp_path):
+    world, jobs = FakeWorld(healthy(read_only=True)), FakeJobs()
+    finished, _ = run(replace(procedure(step), kind=kind), Journal(tmp_path), world=world, jobs=jobs)
+    assert (finished.ending, finished.code) == (Ending.REFUSED, Refusal.READ_ONLY)
+    assert not jobs.begun and not world.runner("masternode2").ran
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_engine_runs_only_reading_kinds_when_read_only(kind, tmp_path):
+    made = replace(procedure(check_step()), kind=kind)
+    finished, _ = run(made, Journal(tmp_path), world=FakeWorld(healthy(read_only=True)))
+    assert (finished.ending is Ending.DONE) is (kind in READING)
