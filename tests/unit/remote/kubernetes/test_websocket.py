@@ -1,12 +1,15 @@
 """Both ends of a WebSocket, fed with frames that are written out here and not by the library."""
 
 import http.server
+import select
 import socket
 import ssl
 import threading
 import time
 from base64 import b64encode
+from contextlib import ExitStack, suppress
 from hashlib import sha1
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import given
@@ -14,8 +17,11 @@ from hypothesis import strategies as st
 from kubernetes.client import Configuration
 
 import etcdtui.lab.api.websocket
+from etcdtui.errors import Unanswered, Unreachable
 from etcdtui.lab.api.websocket import Messages
 from etcdtui.remote.kubernetes import websocket
+from etcdtui.remote.kubernetes.exec import Container, start
+from tests.data.record import Authority
 from tests.waiting import GIVE_UP
 
 MORE, TEXT, BINARY, CLOSE, PING, PONG = 0, 1, 2, 8, 9, 10
@@ -114,24 +120,63 @@ class Upgrading(http.server.BaseHTTPRequestHandler):
         self.wfile.write(head + make_frame(BINARY, b"first"))
 
 
+class Tunnel(http.server.BaseHTTPRequestHandler):
+    def do_CONNECT(self):
+        with socket.create_connection(("127.0.0.1", int(self.path.rpartition(":")[2]))) as there:
+            self.wfile.write(b"HTTP/1.1 200 OK\r\n\r\n")
+            other = {there: self.connection, self.connection: there}
+            with suppress(OSError):
+                while data := (ready := select.select(list(other), [], [])[0][0]).recv(65536):
+                    other[ready].sendall(data)
+
+
 @pytest.fixture
-def settings():
-    with http.server.HTTPServer(("127.0.0.1", 0), Upgrading) as server:
+def make_settings(tmp_path):
+    """Gives the settings for a server that answers once, behind a proxy if that has a scheme."""
+    authority = Authority(tmp_path)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(*authority.issue("server"))
+
+    def serve(handler, scheme):
+        server = servers.enter_context(http.server.HTTPServer(("127.0.0.1", 0), handler))
+        if scheme == "https":
+            server.socket = context.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.handle_request, daemon=True).start()
-        settings = Configuration(host=f"http://127.0.0.1:{server.server_port}")
-        settings.proxy = None
-        yield settings
+        return f"{scheme}://127.0.0.1:{server.server_port}"
+
+    def make_settings(scheme, proxy=None):
+        settings = Configuration(host=serve(Upgrading, scheme), ssl_ca_cert=str(authority.ca), retries=False)
+        settings.proxy, settings.no_proxy = proxy and serve(Tunnel, proxy), ""
+        return settings
+
+    with ExitStack() as servers:
+        yield make_settings
 
 
-def test_message_that_comes_with_the_handshake_is_kept(settings):
-    client = websocket.connect(settings, "/right", [], GIVE_UP)
+@pytest.mark.parametrize(("scheme", "proxy"), [("http", None), ("https", None), ("https", "http")])
+def test_message_that_comes_with_the_handshake_is_kept(make_settings, scheme, proxy):
+    client = websocket.connect(make_settings(scheme, proxy), "/right", [], GIVE_UP)
     assert receive(client) == [b"first"]
     client.close()
 
 
-def test_handshake_with_a_wrong_proof_is_refused(settings):
+def test_handshake_with_a_wrong_proof_is_refused(make_settings):
     with pytest.raises(websocket.Refused):
-        websocket.connect(settings, "/wrong", [], GIVE_UP)
+        websocket.connect(make_settings("http"), "/wrong", [], GIVE_UP)
+
+
+def test_tls_within_the_tls_of_a_proxy_is_refused(make_settings):
+    with pytest.raises(Unreachable, match="https://"):
+        websocket.connect(make_settings("https", "https"), "/right", [], GIVE_UP)
+
+
+@pytest.mark.parametrize("scheme", ["http", "https"])
+def test_handshake_without_an_answer_ends_at_its_deadline(scheme):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        settings = Configuration(host=f"{scheme}://127.0.0.1:{silent.getsockname()[1]}", retries=False)
+        settings.proxy = None
+        with pytest.raises(Unanswered):
+            start(Mock(settings=settings), Container("m0", "n", "p", "c"), ["true"], time.monotonic() + 0.3)
 
 
 class Client:
