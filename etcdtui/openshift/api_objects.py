@@ -80,7 +80,7 @@ def collect(get_list: GetList, get: Get) -> ApiFacts:
             missing.append(f"{what}: {why.rstrip('.')}.")
             return None
 
-    etcd = part("The etcd operator's conditions", lambda: _dict(get(ETCD))) or {}
+    etcd = part("The etcd operator's conditions", lambda: as_dict(get(ETCD))) or {}
     conditions = parse_conditions(etcd)
     nodes, other_nodes = part("The nodes", lambda: _by_role(get_list(NODES))) or ((), ())
     pods = part("The etcd pods", lambda: parse_pods(get_list(PODS))) or ()
@@ -128,14 +128,14 @@ def parse_conditions(resource: Any) -> tuple[Condition, ...]:
     """Parse ``.status.conditions`` of an operator's resource."""
     conditions = []
     for item in _items(_status(resource).get("conditions")):
-        kind = _text(item.get("type"))
+        kind = as_text(item.get("type"))
         if kind:
             conditions.append(
                 Condition(
                     kind,
-                    _text(item.get("status")) or "Unknown",
-                    _text(item.get("reason")),
-                    _text(item.get("message")),
+                    as_text(item.get("status")) or "Unknown",
+                    as_text(item.get("reason")),
+                    as_text(item.get("message")),
                     moment(item.get("lastTransitionTime")),
                 )
             )
@@ -160,9 +160,9 @@ def parse_nodes(items: Iterable[Any]) -> tuple[NodeFacts, ...]:
     """Nodes that run etcd, by name: masters, and the arbiter in clusters with two of them."""
     found = []
     for node in _items(items):
-        meta = _dict(node.get("metadata"))
-        name = _text(meta.get("name"))
-        if name and any(label in _dict(meta.get("labels")) for label in _CONTROL):
+        meta = as_dict(node.get("metadata"))
+        name = as_text(meta.get("name"))
+        if name and any(label in as_dict(meta.get("labels")) for label in _CONTROL):
             found.append(_node(node, name))
     return tuple(sorted(found, key=lambda n: n.name))
 
@@ -172,7 +172,7 @@ def _by_role(items: Iterable[Any]) -> tuple[tuple[NodeFacts, ...], tuple[NodeFac
     items = list(_items(items))
     nodes = parse_nodes(items)
     names = {node.name for node in nodes}
-    named = ((node, _text(_dict(node.get("metadata")).get("name"))) for node in items)
+    named = ((node, as_text(as_dict(node.get("metadata")).get("name"))) for node in items)
     return nodes, tuple(_node(node, name) for node, name in named if name and name not in names)
 
 
@@ -180,8 +180,8 @@ def parse_pods(items: Iterable[Any]) -> tuple[PodFacts, ...]:
     """etcd pods by node, without guard, installer and pruner pods."""
     pods = []
     for pod in _items(items):
-        meta = _dict(pod.get("metadata"))
-        name, labels = _text(meta.get("name")), _dict(meta.get("labels"))
+        meta = as_dict(pod.get("metadata"))
+        name, labels = as_text(meta.get("name")), as_dict(meta.get("labels"))
         if not name.startswith("etcd-") or name.startswith(_OTHERS):
             continue
         if labels and "etcd" not in (labels.get("k8s-app"), labels.get("app")):
@@ -215,13 +215,13 @@ def parse_installed(resource: Any) -> float | None:
 
 def parse_replicas(etcd: Any) -> int:
     """Number of control plane nodes that the etcd operator expects; 0 if unknown."""
-    observed = _dict(_dict(_dict(etcd).get("spec")).get("observedConfig"))
-    return _count(_dict(observed.get("controlPlane")).get("replicas"))
+    observed = as_dict(as_dict(as_dict(etcd).get("spec")).get("observedConfig"))
+    return _count(as_dict(observed.get("controlPlane")).get("replicas"))
 
 
 def parse_topology(infrastructure: Any) -> str:
     """HighlyAvailable, SingleReplica, DualReplica, HighlyAvailableArbiter or External."""
-    return _text(_status(infrastructure).get("controlPlaneTopology"))
+    return as_text(_status(infrastructure).get("controlPlaneTopology"))
 
 
 def _topology(get: Get) -> str:
@@ -236,7 +236,7 @@ def parse_operators(items: Iterable[Any]) -> tuple[OperatorFacts, ...]:
     """Cluster operators by name with their three conditions; the message belongs to the most serious one."""
     operators = []
     for item in _items(items):
-        name = _text(_dict(item.get("metadata")).get("name"))
+        name = as_text(as_dict(item.get("metadata")).get("name"))
         if not name:
             continue
         conditions = {c.type: c for c in parse_conditions(item)}
@@ -262,7 +262,7 @@ def parse_pools(items: Iterable[Any]) -> tuple[PoolFacts, ...]:
     """Machine config pools of the nodes that run etcd, by name."""
     pools = []
     for pool in _items(items):
-        name, status = _text(_dict(pool.get("metadata")).get("name")), _status(pool)
+        name, status = as_text(as_dict(pool.get("metadata")).get("name")), _status(pool)
         if name in _CONTROL_POOLS:
             holds = {c.type for c in parse_conditions(pool) if c.status == "True"}
             pools.append(
@@ -271,7 +271,7 @@ def parse_pools(items: Iterable[Any]) -> tuple[PoolFacts, ...]:
                     nodes=_count(status.get("machineCount")),
                     updated=_count(status.get("updatedMachineCount")),
                     updating="Updating" in holds or _has_new_configuration(pool),
-                    paused=_dict(pool.get("spec")).get("paused") is True,
+                    paused=as_dict(pool.get("spec")).get("paused") is True,
                     degraded="Degraded" in holds,
                 )
             )
@@ -285,7 +285,8 @@ def _has_new_configuration(pool: Mapping[str, Any]) -> bool:
     controller is itself moved to another node.
     """
     wanted, had = (
-        _text(_dict(_dict(pool.get(part)).get("configuration")).get("name")) for part in ("spec", "status")
+        as_text(as_dict(as_dict(pool.get(part)).get("configuration")).get("name"))
+        for part in ("spec", "status")
     )
     return bool(wanted and had) and wanted != had
 
@@ -307,12 +308,12 @@ def moment(value: Any) -> float | None:
 def _node(node: Mapping[str, Any], name: str) -> NodeFacts:
     status = _status(node)
     addresses = [a for a in _items(status.get("addresses")) if a.get("type") == "InternalIP"]
-    address = next((_text(a.get("address")) for a in addresses if _text(a.get("address"))), "")
+    address = next((as_text(a.get("address")) for a in addresses if as_text(a.get("address"))), "")
     ready = next((c for c in parse_conditions(node) if c.type == "Ready"), None)
-    meta, spec = _dict(node.get("metadata")), _dict(node.get("spec"))
+    meta, spec = as_dict(node.get("metadata")), as_dict(node.get("spec"))
     reason = ""
     if ready is None or ready.status != "True":
-        taints = [_text(t.get("key")) for t in _items(spec.get("taints"))]
+        taints = [as_text(t.get("key")) for t in _items(spec.get("taints"))]
         reason = (ready.reason or ready.message) if ready else "not reported"
         reason = "unreachable" if "node.kubernetes.io/unreachable" in taints else reason
     return NodeFacts(
@@ -321,7 +322,7 @@ def _node(node: Mapping[str, Any], name: str) -> NodeFacts:
         ready is not None and ready.status == "True",
         reason,
         cordoned=spec.get("unschedulable") is True,
-        update=_update(_dict(meta.get("annotations"))),
+        update=_update(as_dict(meta.get("annotations"))),
         deleting=bool(meta.get("deletionTimestamp")),
         disk_pressure=has_disk_pressure(node),
     )
@@ -334,7 +335,7 @@ def has_disk_pressure(node: Mapping[str, Any]) -> bool:
 def _update(annotations: Mapping[str, Any]) -> NodeUpdate:
     """Update state of a node, from the annotations of the machine-config operator."""
     current, desired, state, drain = (
-        _text(annotations.get(f"{_MACHINE_CONFIG}/{key}"))
+        as_text(annotations.get(f"{_MACHINE_CONFIG}/{key}"))
         for key in ("currentConfig", "desiredConfig", "state", "desiredDrain")
     )
     wanted = bool(desired) and current != desired
@@ -346,22 +347,22 @@ def _update(annotations: Mapping[str, Any]) -> NodeUpdate:
 
 
 def _pod(pod: Mapping[str, Any], name: str) -> PodFacts:
-    spec, status = _dict(pod.get("spec")), _status(pod)
+    spec, status = as_dict(pod.get("spec")), _status(pod)
     statuses = list(_items(status.get("containerStatuses")))
     containers = len(list(_items(spec.get("containers")))) or len(statuses)
     waiting = ""
     for container in statuses:
-        state = _dict(container.get("state"))
-        reason = _text(_dict(state.get("waiting")).get("reason"))
-        reason = reason or _text(_dict(state.get("terminated")).get("reason"))
+        state = as_dict(container.get("state"))
+        reason = as_text(as_dict(state.get("waiting")).get("reason"))
+        reason = reason or as_text(as_dict(state.get("terminated")).get("reason"))
         if reason and (not waiting or container.get("name") == "etcd"):
             waiting = reason
     return PodFacts(
         name=name,
-        node=_text(spec.get("nodeName")) or name.removeprefix("etcd-"),
+        node=as_text(spec.get("nodeName")) or name.removeprefix("etcd-"),
         ready=sum(1 for container in statuses if container.get("ready") is True),
         containers=containers,
-        phase=_text(status.get("phase")) or "Unknown",
+        phase=as_text(status.get("phase")) or "Unknown",
         restarts=sum(_count(container.get("restartCount")) for container in statuses),
         waiting=waiting,
     )
@@ -370,10 +371,10 @@ def _pod(pod: Mapping[str, Any], name: str) -> PodFacts:
 def _status(resource: Any) -> Mapping[str, Any]:
     if not isinstance(resource, dict):
         raise UnexpectedOutput("The API sent an unexpected answer instead of an object.")
-    return _dict(resource.get("status"))
+    return as_dict(resource.get("status"))
 
 
-def _dict(value: Any) -> Mapping[str, Any]:
+def as_dict(value: Any) -> Mapping[str, Any]:
     return value if isinstance(value, dict) else {}
 
 
@@ -383,7 +384,7 @@ def _items(value: Any) -> Iterable[Mapping[str, Any]]:
     return [item for item in value if isinstance(item, dict)] if isinstance(value, list | tuple) else []
 
 
-def _text(value: Any) -> str:
+def as_text(value: Any) -> str:
     return value if isinstance(value, str) else ""
 
 

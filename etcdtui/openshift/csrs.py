@@ -18,7 +18,7 @@ from typing import Any
 from etcdtui.errors import EtcdTuiError, NotFound
 from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.openshift.api_objects import moment
+from etcdtui.openshift.api_objects import as_dict, as_text, moment
 from etcdtui.text import age, clean, listed
 
 V1 = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
@@ -99,21 +99,21 @@ class CertificateRequest:
 
 def parse(document: Mapping[str, Any]) -> CertificateRequest | None:
     """Parse a request; None for other objects."""
-    meta, spec, status = (_dict(document.get(key)) for key in ("metadata", "spec", "status"))
-    name = _text(meta.get("name"))
+    meta, spec, status = (as_dict(document.get(key)) for key in ("metadata", "spec", "status"))
+    name = as_text(meta.get("name"))
     if not name:
         return None
     asked = _Asked()
     unreadable = ""
     try:
-        asked = _read(_text(spec.get("request")))
+        asked = _read(as_text(spec.get("request")))
     except ValueError as exc:
         unreadable = clean(str(exc), 120)
     lifetime = spec.get("expirationSeconds")
     return CertificateRequest(
         name=name,
-        signer=_text(spec.get("signerName")),
-        requestor=_text(spec.get("username")),
+        signer=as_text(spec.get("signerName")),
+        requestor=as_text(spec.get("username")),
         groups=_texts(spec.get("groups")),
         usages=_texts(spec.get("usages")),
         subject=asked.subject,
@@ -123,7 +123,7 @@ def parse(document: Mapping[str, Any]) -> CertificateRequest | None:
         created=moment(meta.get("creationTimestamp")),
         lifetime=lifetime if isinstance(lifetime, int) and not isinstance(lifetime, bool) else None,
         unreadable=unreadable,
-        uid=_text(meta.get("uid")),
+        uid=as_text(meta.get("uid")),
     )
 
 
@@ -142,17 +142,20 @@ def pending_count(get_list: Callable[[str], Iterable[Any]], facts: ApiFacts, now
     complete = sum(node.ready for node in facts.nodes) >= max(facts.replicas, len(facts.nodes))
 
     def waits(item: Mapping[str, Any]) -> bool:
-        spec, created = _dict(item.get("spec")), moment(_dict(item.get("metadata")).get("creationTimestamp"))
+        spec, created = (
+            as_dict(item.get("spec")),
+            moment(as_dict(item.get("metadata")).get("creationTimestamp")),
+        )
         if (
-            _text(spec.get("signerName")) not in _USAGES
-            or _state(_dict(item.get("status"))) is not CsrState.PENDING
+            as_text(spec.get("signerName")) not in _USAGES
+            or _state(as_dict(item.get("status"))) is not CsrState.PENDING
         ):
             return False
-        return not complete or _text(spec.get("username")) in own or now - (created or 0) > YOUNG
+        return not complete or as_text(spec.get("username")) in own or now - (created or 0) > YOUNG
 
     for path in (V1, V1BETA1):
         try:
-            return sum(waits(_dict(item)) for item in get_list(path))
+            return sum(waits(as_dict(item)) for item in get_list(path))
         except NotFound:
             continue
         except EtcdTuiError:
@@ -189,7 +192,7 @@ def approval(document: Mapping[str, Any], now: float, who: str) -> dict[str, Any
     It keeps its resourceVersion, so a request that has changed meanwhile is not approved.
     """
     body = copy.deepcopy(dict(document))
-    status = dict(_dict(body.get("status")))
+    status = dict(as_dict(body.get("status")))
     conditions = status.get("conditions")
     kept = [c for c in conditions if isinstance(c, dict)] if isinstance(conditions, list) else []
     decided = {
@@ -298,14 +301,6 @@ def _state(status: Mapping[str, Any]) -> CsrState:
     if "Approved" in kinds:
         return CsrState.ISSUED if status.get("certificate") else CsrState.APPROVED
     return CsrState.PENDING
-
-
-def _dict(value: Any) -> Mapping[str, Any]:
-    return value if isinstance(value, dict) else {}
-
-
-def _text(value: Any) -> str:
-    return value if isinstance(value, str) else ""
 
 
 def _texts(value: Any) -> tuple[str, ...]:

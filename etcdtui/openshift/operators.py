@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from etcdtui.openshift.api_objects import NAMESPACE, parse_conditions
+from etcdtui.openshift.api_objects import NAMESPACE, as_dict, parse_conditions
 from etcdtui.text import clean, counted, listed
 
 OPERATORS = {
@@ -47,7 +47,7 @@ def redeployment(reason: str) -> dict[str, Any]:
 
 def redeployment_reason(resource: Mapping[str, Any]) -> str:
     """Reason of the last forced rollout; empty if there was none."""
-    told = _dict(resource.get("spec")).get("forceRedeploymentReason")
+    told = as_dict(resource.get("spec")).get("forceRedeploymentReason")
     return told if isinstance(told, str) else ""
 
 
@@ -111,7 +111,7 @@ class Rollout:
 
 def parse_rollout(resource: Mapping[str, Any]) -> Rollout:
     """Parse the resource of one of the four operators. Missing and invalid values are skipped."""
-    status = _dict(resource.get("status"))
+    status = as_dict(resource.get("status"))
     condition = next(
         (c for c in parse_conditions(dict(resource)) if c.type == "NodeInstallerProgressing"), None
     )
@@ -143,10 +143,6 @@ def _node(item: Mapping[str, Any]) -> NodeRevision:
     # A failure of an earlier revision is outdated.
     live = failed > current and (not target or failed >= target)
     return NodeRevision(item["nodeName"], current, target, (said or f"revision {failed}") if live else "")
-
-
-def _dict(value: Any) -> Mapping[str, Any]:
-    return value if isinstance(value, dict) else {}
 
 
 def _number(value: Any) -> int:

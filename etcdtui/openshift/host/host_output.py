@@ -17,7 +17,7 @@ from etcdtui.model.problems import Fault
 from etcdtui.openshift.host import host_clock
 from etcdtui.openshift.host.chrony import parse_tracking
 from etcdtui.openshift.host.lock_state import parse_lock
-from etcdtui.openshift.host.printed_values import by_word, disk_space, openssl_date
+from etcdtui.openshift.host.printed_values import by_word, disk_space, first_line, openssl_date
 from etcdtui.text import clean
 
 _EXPORT = re.compile(r"\s*(?:export\s+)?([A-Za-z_][A-Za-z0-9_]*)=(.*?)\s*\Z")
@@ -85,16 +85,16 @@ def parse_access(stdout: bytes | str, host: str = "") -> HostAccess:
     """Parse the output of ``access_script``. Raises UnexpectedOutput if it has none."""
     sections = _sections(stdout, "etcdtui access", host)
     env = parse_env("\n".join(sections.get("env", ())))
-    hostname = _one(sections, "hostname")
+    hostname = first_line(sections, "hostname")
     peers = _peers(env)
-    certificate = _one(sections, "cert")
+    certificate = first_line(sections, "cert")
     endpoints = _endpoints(env)
     missing = [f"{clean(path)} cannot be read" for path in sections.get("noenv", ())]
     if not endpoints and not missing:
         missing.append("etcd.env names no endpoints")
     for key, what in (("ca", "CA certificate"), ("cert", "client certificate"), ("key", "client key")):
         if f"no{key}" in sections:
-            path = clean(_one(sections, f"no{key}"))
+            path = clean(first_line(sections, f"no{key}"))
             missing.append(f"the {what} {path} is missing" if path else f"etcd.env names no {what}")
     if "openssl" not in sections and "python" not in sections:
         missing.append("there is no openssl")
@@ -103,13 +103,13 @@ def parse_access(stdout: bytes | str, host: str = "") -> HostAccess:
         node=_own_name(peers, certificate, hostname),
         endpoints=endpoints,
         peers=peers,
-        ca=_one(sections, "ca"),
+        ca=first_line(sections, "ca"),
         certificate=certificate,
-        key=_one(sections, "key"),
-        openssl=_one(sections, "openssl"),
-        python=_one(sections, "python"),
-        etcdctl=_one(sections, "etcdctl"),
-        container=_one(sections, "container"),
+        key=first_line(sections, "key"),
+        openssl=first_line(sections, "openssl"),
+        python=first_line(sections, "python"),
+        etcdctl=first_line(sections, "etcdctl"),
+        container=first_line(sections, "container"),
         http_port=_http_port(sections.get("http", ())),
         missing=tuple(missing),
         addresses=tuple(a for a in map(_routable, sections.get("address", ())) if a),
@@ -122,18 +122,18 @@ def parse_look(stdout: bytes | str, asked: host_clock.Asked, host: str = "") -> 
     Missing sections leave their fields empty. Raises UnexpectedOutput if there is no output.
     """
     sections = _sections(stdout, "etcdtui look", host)
-    hostname = _one(sections, "hostname")
-    backups = _one(sections, "backups")
+    hostname = first_line(sections, "hostname")
+    backups = first_line(sections, "backups")
     running = _jobs(sections.get("job", ()))
     offset, error = host_clock.measure(sections.get("date", ()), sections.get("ended", ()), asked)
     return HostFacts(
         hostname=hostname,
         clock_offset=offset,
         clock_error=error,
-        utc_offset=host_clock.utc_offset(_one(sections, "zone")),
+        utc_offset=host_clock.utc_offset(first_line(sections, "zone")),
         time_source=time_source(sections),
         data_disk=_disk(sections, "data"),
-        data_directory=_one(sections, "data"),
+        data_directory=first_line(sections, "data"),
         data_mounted="mounted" in sections,
         pacemaker="pacemaker" in sections,
         leftovers=tuple(sections.get("leftover", ())),
@@ -145,10 +145,10 @@ def parse_look(stdout: bytes | str, asked: host_clock.Asked, host: str = "") -> 
         backups=_files(sections.get("file", ()), host or hostname),
         backups_cut=sum(int(n) for n in sections.get("cut", ()) if n.isdecimal() and len(n) < 10),
         backup_script="script" in sections,
-        etcdctl=_one(sections, "etcdctl"),
+        etcdctl=first_line(sections, "etcdctl"),
         openssl="openssl" in sections,
         running_jobs=tuple(name for name, _ in running),
-        lock=parse_lock(_one(sections, "lock")),
+        lock=parse_lock(first_line(sections, "lock")),
         writing_since=_writing_since(running),
         changes=_changes(sections),
     )
@@ -176,11 +176,11 @@ def parse_glance(
         clock_offset=offset,
         clock_error=error,
         time_source=time_source(sections),
-        utc_offset=host_clock.utc_offset(_one(sections, "zone")),
+        utc_offset=host_clock.utc_offset(first_line(sections, "zone")),
         data_disk=now(before.data_disk),
         backup_disk=now(before.backup_disk),
         running_jobs=tuple(name for name, _ in running),
-        lock=parse_lock(_one(sections, "lock")),
+        lock=parse_lock(first_line(sections, "lock")),
         writing_since=_writing_since(running),
     )
 
@@ -191,7 +191,7 @@ def _writing_since(running: Sequence[tuple[str, float | None]]) -> float | None:
 
 def _changes(found: Mapping[str, Sequence[str]]) -> str:
     """Digest of the folders; empty if the host could not compute it, so that it never matches."""
-    digest = _one(found, "changes")
+    digest = first_line(found, "changes")
     return "" if digest.endswith(" 0") else digest
 
 
@@ -223,11 +223,6 @@ def _sections(stdout: bytes | str, title: str, host: str) -> dict[str, list[str]
         shown = clean(text.strip(), 120) or "no output"
         raise UnexpectedOutput(f"{host or 'The host'} did not run etcdtui's script: {shown}.")
     return sections
-
-
-def _one(found: Mapping[str, Sequence[str]], key: str) -> str:
-    lines = found.get(key, ())
-    return lines[0].strip() if lines else ""
 
 
 def _endpoints(env: Mapping[str, str]) -> tuple[str, ...]:
@@ -283,7 +278,7 @@ def _http_port(lines: Sequence[str]) -> int | None:
 
 
 def _disk(sections: Mapping[str, Sequence[str]], which: str) -> DiskSpace | None:
-    return disk_space(_one(sections, f"df-{which}"), _one(sections, f"di-{which}"))
+    return disk_space(first_line(sections, f"df-{which}"), first_line(sections, f"di-{which}"))
 
 
 def _files(lines: Sequence[str], host: str) -> tuple[FoundFile, ...]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import calendar
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 
 from etcdtui.model.cluster.platform import DiskSpace
 
@@ -20,6 +20,10 @@ def by_word(lines: Iterable[str]) -> dict[str, list[str]]:
         word, _, rest = line.partition(" ")
         found.setdefault(word, []).append(rest)
     return found
+
+
+def first_line(found: Mapping[str, Sequence[str]], word: str) -> str:
+    return next(iter(found.get(word, ())), "").strip()
 
 
 def disk_space(blocks: str, inodes: str = "") -> DiskSpace | None:

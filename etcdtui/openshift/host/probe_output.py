@@ -27,7 +27,7 @@ from etcdtui.model.problems import Fault, Problem
 from etcdtui.openshift.host import host_clock
 from etcdtui.openshift.host.etcd_startup import own_url, startup
 from etcdtui.openshift.host.host_output import time_source
-from etcdtui.openshift.host.printed_values import by_word, disk_space, openssl_date
+from etcdtui.openshift.host.printed_values import by_word, disk_space, first_line, openssl_date
 from etcdtui.openshift.host.probe_scripts import MANIFEST
 from etcdtui.openshift.machines import in_control_plane
 from etcdtui.openshift.paths import Layout
@@ -73,13 +73,13 @@ def parse_member(stdout: bytes, host: str, layout: Layout, asked: host_clock.Ask
     offset, error = host_clock.measure(sections.get("date", ()), by_word(lines).get("ended", ()), asked)
     return HostSeen(
         name=host,
-        hostname=clean(_one(sections, "hostname"), 100),
+        hostname=clean(first_line(sections, "hostname"), 100),
         clock_offset=offset,
         clock_error=error,
         time_source=time_source(sections),
-        manifest={"yes": True, "no": False}.get(_one(sections, "manifest")),
+        manifest={"yes": True, "no": False}.get(first_line(sections, "manifest")),
         manifest_path=f"{layout.at(layout.manifests)}/{MANIFEST}",
-        runtime=_one(sections, "runtime") == "0",
+        runtime=first_line(sections, "runtime") == "0",
         containers=speaking(tuple(_containers(lines[split:], date)), date),
         kubelet=clean(units.get("ActiveState", ""), 40) if units.get("LoadState") == "loaded" else "",
         data=_data(sections, layout),
@@ -127,10 +127,6 @@ def _lines(stdout: bytes, first: str, host: str) -> list[str]:
     return lines[1:]
 
 
-def _one(found: Mapping[str, Sequence[str]], word: str) -> str:
-    return next(iter(found.get(word, ())), "").strip()
-
-
 def _number(word: str) -> float | None:
     try:
         return float(word)
@@ -147,7 +143,7 @@ def _try(host: str, port: Port, target: str, lines: Sequence[str], seconds: int)
     certificate = _certificate(sections.get("cert", ()))
     verified, verdict = _verified(sections.get("line", ()), certificate is not None)
     pages = _pages(sections.get("http", ()))
-    code, ended = _one(sections, "code"), _one(sections, "ended")
+    code, ended = first_line(sections, "code"), first_line(sections, "ended")
     connected = "tcp" in sections
     return Try(
         host=host,
@@ -260,21 +256,21 @@ def _containers(lines: Sequence[str], now: float | None) -> Iterable[ContainerSe
                 fields.setdefault(match[1], match[2])
         state = fields.get("state", "").removeprefix("CONTAINER_").lower()
         running = state == "running"
-        late = _one(sections, "logged") in _TIMED_OUT
+        late = first_line(sections, "logged") in _TIMED_OUT
         log = [] if late else [line for line in sections.get("log", ()) if line.strip()]
         yield ContainerSeen(
-            id=clean(_one(sections, "container"), 64),
+            id=clean(first_line(sections, "container"), 64),
             state=clean(state, 20),
             attempt=int(_number(fields.get("attempt", "")) or 0),
             exit_code=None if running else _whole(fields.get("exitCode", "")),
             started=_moment(fields.get("startedAt", "") or fields.get("createdAt", "")),
             ended=None if running else _moment(fields.get("finishedAt", "")),
             reason=clean(fields.get("reason", ""), 60),
-            process=_one(sections, "process")[:1],
+            process=first_line(sections, "process")[:1],
             last_lines=tuple(clean(spoken(line), 300) for line in log[-SHOWN:]),
             signatures=recognise(log, running=running, now=now),
             startup=startup(log),
-            peer_url=clean(_one(sections, "url") or own_url(log), 200),
+            peer_url=clean(first_line(sections, "url") or own_url(log), 200),
         )
 
 
@@ -313,8 +309,8 @@ def _moment(told: str) -> float | None:
 
 
 def _data(found: Mapping[str, Sequence[str]], layout: Layout) -> DataSeen:
-    database, wal = _whole(_one(found, "database")), _whole(_one(found, "wal"))
-    rewritten, born = _number(_one(found, "rewritten")), _number(_one(found, "born"))
+    database, wal = _whole(first_line(found, "database")), _whole(first_line(found, "wal"))
+    rewritten, born = _number(first_line(found, "rewritten")), _number(first_line(found, "born"))
     return DataSeen(layout.at(layout.data), "data" in found, database, wal, rewritten, born or None)
 
 
@@ -325,5 +321,5 @@ def _load(lines: Sequence[str]) -> float | None:
 
 
 def _disk(sections: Mapping[str, Sequence[str]]) -> DiskSpace | None:
-    found = disk_space(_one(sections, "df"), _one(sections, "di"))
+    found = disk_space(first_line(sections, "df"), first_line(sections, "di"))
     return replace(found, path=clean(found.path, 200)) if found else None
