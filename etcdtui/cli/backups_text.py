@@ -77,8 +77,10 @@ def as_json(view: ClusterView) -> dict[str, Any]:
 
 
 def _backup_json(backup: Backup, view: ClusterView) -> dict[str, Any]:
-    from etcdtui.model.cluster.backup_inventory import foreign_to
+    from etcdtui.model.backups.origin import identify
+    from etcdtui.model.cluster.backup_inventory import identity_of
 
+    whose = identify(backup.manifest, identity_of(view))
     return {
         "stamp": backup.stamp,
         "taken": backup.taken,
@@ -88,7 +90,8 @@ def _backup_json(backup: Backup, view: ClusterView) -> dict[str, Any]:
         "complete": backup.complete,
         "possibly_dirty": backup.dirty,
         "off_cluster": backup.off_cluster,
-        "foreign": foreign_to(view, backup),
+        "foreign": whose.foreign,
+        "origin": whose.origin,
         "cluster": backup.manifest.cluster if backup.manifest else None,
         "copies": [
             {

@@ -26,7 +26,8 @@ from etcdtui.children.etcd_binaries import Binaries
 from etcdtui.etcd.snapshot.contents import Contents
 from etcdtui.etcd.snapshot.diff import compare
 from etcdtui.etcd.snapshot.verify import prove
-from etcdtui.model.backups.verification import Outcome, behind, same_cluster
+from etcdtui.model.backups.origin import RunningCluster, identify
+from etcdtui.model.backups.verification import Outcome, behind
 from etcdtui.model.members import Member
 from etcdtui.procedures.backup.rehearsal import rehearse
 from tests.data.record import HERE, Trio, found_binaries, run
@@ -223,9 +224,9 @@ def test_proof_agrees_with_status_restore_and_the_living_cluster(taken: Taken, t
         assert facts.live_keys == taken.live_keys[case], case
         # A cluster nobody wrote to is at revision 1, and there is no entry that says so.
         assert max(1, facts.last_revision) == taken.revisions[case], case
-        identity = same_cluster(proof, taken.members[case])
-        assert identity.same, identity.sentence
-        assert "Nothing was written" in behind(proof, facts.last_revision)
+        identity = identify(facts, RunningCluster(members=tuple(taken.members[case])))
+        assert identity.foreign is False, identity.sentence
+        assert "Nothing was written" in behind(facts.last_revision, facts.last_revision)
         assert _restores(taken, path, tmp_path), case
 
 

@@ -6,11 +6,11 @@ from dataclasses import dataclass
 from functools import lru_cache
 
 from etcdtui.model.backups.locations import Backup
+from etcdtui.model.backups.origin import RunningCluster
 from etcdtui.model.cluster.backup_inventory import identity_of
 from etcdtui.model.cluster.growth_rate import growing
 from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.members import Member
 
 DAY = 86400.0
 WINDOW = 30 * DAY  # seconds of history that the growth rate is computed from
@@ -46,13 +46,13 @@ def growth(view: ClusterView, size: int, quota: int) -> Growth:
 
 @lru_cache(maxsize=4)
 def _snapshots(
-    backups: IdentityKey[tuple[Backup, ...]], identity: tuple[str, tuple[Member, ...], str]
+    backups: IdentityKey[tuple[Backup, ...]], identity: RunningCluster
 ) -> tuple[tuple[float, int], ...]:
     """Time and size of each snapshot, oldest first. Cached for each listing of backups."""
     found = []
     for backup in backups.value[:NEWEST]:
         told = backup.manifest
         snapshot = told.snapshot if told is not None else backup.copies[0].set.snapshot
-        if backup.taken and snapshot is not None and backup.complete and not backup.foreign(*identity):
+        if backup.taken and snapshot is not None and backup.complete and not backup.foreign(identity):
             found.append((backup.taken, snapshot.size))
     return tuple(sorted(found))

@@ -7,7 +7,6 @@ for each backup (``folder_name``), in stores below the cluster's name.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from dataclasses import dataclass, field
 from enum import StrEnum
 from functools import cached_property
@@ -16,9 +15,9 @@ from typing import Final
 from etcdtui.model.backups.file_names import AGE
 from etcdtui.model.backups.host_files import BackupSet, FoundFile
 from etcdtui.model.backups.manifest import File, Manifest
+from etcdtui.model.backups.origin import RunningCluster, identify
 from etcdtui.model.backups.time_taken import Moment, age_of
-from etcdtui.model.backups.verification import RESTORED, Check, Outcome, common_addresses, common_ids
-from etcdtui.model.members import Member
+from etcdtui.model.backups.verification import RESTORED, Check, Outcome
 from etcdtui.model.readings import Reading
 
 _CHUNK = 64 * 1024  # bytes of an age chunk; encryption adds a tag of 16 bytes to each
@@ -196,26 +195,9 @@ class Backup:
         there = [copy for copy in self.copies if copy.place == place]
         return next((copy for copy in there if copy.proven), there[0] if there else None)
 
-    def foreign(self, cluster: str, members: Iterable[Member], openshift_id: str = "") -> bool | None:
-        """Whether it belongs to another cluster than ``cluster`` with these members; None if unknown.
-
-        A different OpenShift cluster ID decides (an equal one does not: clones share it), then a common
-        member ID or address. Names alone prove nothing: they are reused.
-        """
-        manifest = self.manifest
-        if manifest is None:
-            return None
-        if openshift_id and manifest.openshift_id and openshift_id != manifest.openshift_id:
-            return True
-        if not manifest.cluster and not openshift_id:
-            return None  # a corrected manifest: the backup is from another cluster than first recorded
-        present, then = tuple(members), manifest.members
-        if common_ids(then, present) or common_addresses(then, present):
-            return False
-        named = manifest.cluster == cluster
-        if not present or not then:
-            return False if named and manifest.identified else None
-        return None if named else True
+    def foreign(self, cluster: RunningCluster) -> bool | None:
+        """Whether it belongs to another cluster; None if unknown."""
+        return identify(self.manifest, cluster).foreign
 
 
 @dataclass(frozen=True, slots=True)

@@ -43,7 +43,8 @@ from datetime import datetime
 from typing import Any, Final, TypeVar
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.backups.verification import OPENSHIFT, Check, Outcome
+from etcdtui.model.backups.verification import IDENTITY, OPENSHIFT, Check, Outcome
+from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.model.members import Member
 from etcdtui.text import clean
 
@@ -119,8 +120,12 @@ class Manifest:
 
     @property
     def identified(self) -> bool:
-        """Whether the backup's cluster was known at its verification."""
-        return not any(check.whose_unknown for check in self.checks)
+        """Whether the backup's cluster was confirmed at its verification."""
+        return all(check.ok for check in self.checks if check.name == IDENTITY)
+
+    @property
+    def openshift(self) -> ClusterVersion:
+        return ClusterVersion(self.openshift_id, self.openshift_version)
 
     @property
     def read_openshift(self) -> bool:

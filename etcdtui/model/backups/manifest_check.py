@@ -22,7 +22,6 @@ from etcdtui.model.backups.verification import (
     SnapshotFacts,
     openshift_check,
 )
-from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.model.members import Member
 from etcdtui.text import counted, grouped, listed
 
@@ -52,7 +51,7 @@ def corrected(manifest: Manifest, facts: SnapshotFacts) -> Manifest:
     If the manifest named another cluster, its name, ID and identity check are
     removed, because they belong to that one.
     """
-    actual, claimed = facts.openshift, ClusterVersion(manifest.openshift_id, manifest.openshift_version)
+    actual, claimed = facts.openshift, manifest.openshift
     if not actual.cluster_id or actual == claimed:
         return manifest
     others = tuple(check for check in manifest.checks if check.name != OPENSHIFT)

@@ -9,6 +9,8 @@ from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, timedelta, tzinfo
 from typing import Any, Final
 
+from etcdtui.model.backups.origin import Origin
+
 
 @dataclass(frozen=True, slots=True)
 class Rule:
@@ -61,22 +63,26 @@ def rule_of_words(text: str) -> Rule:
 _NUMBER = re.compile(r"[0-9]{1,400}(?:\.[0-9]{1,400})?")
 
 
-OTHER: Final = "is of another cluster"
+_NOT_OURS: Final = {
+    Origin.BEFORE_RESTORE: "is from before a restore",
+    Origin.OTHER: "is of another cluster",
+    Origin.UNKNOWN: "is of an unknown cluster",
+}
 
 
 @dataclass(frozen=True, slots=True)
 class Kept:
     """A backup in one location, as the rule sees it. ``key`` identifies it for the caller.
 
-    ``taken``: epoch seconds, None if neither name nor manifest has a date. ``cluster``: identity from the
-    manifest, None without one. ``recognised``: it contains only backup files. ``busy``: it is being written
-    or copied. ``dirty``: it was taken with --force while others changed the cluster. ``doubted``: a rehearsal
-    of any copy failed. ``backup``: the same for all copies of one backup; None if there is only one.
+    ``taken``: epoch seconds, None if neither name nor manifest has a date. ``recognised``: it contains only
+    backup files. ``busy``: it is being written or copied. ``dirty``: it was taken with --force while others
+    changed the cluster. ``doubted``: a rehearsal of any copy failed. ``backup``: the same for all copies of
+    one backup; None if there is only one.
     """
 
     key: Hashable
     taken: float | None
-    cluster: str | None
+    origin: Origin
     proven: bool = False
     recognised: bool = True
     complete: bool = True
@@ -102,17 +108,17 @@ class Doomed:
     delete: tuple[Ruling, ...] = field(default=())
 
 
-def doomed(sets: Iterable[Kept], rule: Rule, now: float, cluster: str, zone: tzinfo | None = UTC) -> Doomed:
+def doomed(sets: Iterable[Kept], rule: Rule, now: float, zone: tzinfo | None = UTC) -> Doomed:
     """Apply the rule to all backups of one location.
 
     ``now``: epoch seconds. Days and weeks start in ``zone``; None is the local time zone with summer time.
-    The rule counts only complete, verified and clean backups of ``cluster``, so others never use up a place.
-    Always kept: the last verified backup, backups of another or unknown cluster, unrecognised files, backups
+    The rule counts only complete, verified and clean backups of this cluster, so others never use up a place.
+    Always kept: the last verified backup, backups of any other origin, unrecognised files, backups
     without a date or with one in the future, doubted ones, and those being written. Incomplete, unverified
     and dirty backups are removed only if a newer verified one is kept and ``days`` does not protect them.
     """
     everything = sorted(sets, key=lambda b: (b.taken is not None, b.taken or 0.0), reverse=True)
-    reasons: dict[int, list[str]] = {i: _always(b, now, cluster) for i, b in enumerate(everything)}
+    reasons: dict[int, list[str]] = {i: _always(b, now) for i, b in enumerate(everything)}
     ours = [i for i, b in enumerate(everything) if not reasons[i]]
     proven = [i for i in ours if _counts(everything[i])]
     if proven:
@@ -155,7 +161,7 @@ def _first_copies(backups: Sequence[Kept], proven: Sequence[int]) -> dict[int, i
     return {i: i if backups[i].backup is None else seen.setdefault(backups[i].backup, i) for i in proven}
 
 
-def _always(backup: Kept, now: float, cluster: str) -> list[str]:
+def _always(backup: Kept, now: float) -> list[str]:
     """Reasons to keep it regardless of the rule."""
     reasons = []
     if not backup.recognised:
@@ -164,10 +170,8 @@ def _always(backup: Kept, now: float, cluster: str) -> list[str]:
         reasons.append("is being written")
     if backup.doubted:
         reasons.append("failed a rehearsal")
-    if backup.cluster is None:
-        reasons.append("is of an unknown cluster")
-    elif backup.cluster != cluster or not cluster:
-        reasons.append(OTHER)
+    if backup.origin is not Origin.THIS:
+        reasons.append(_NOT_OURS[backup.origin])
     if backup.taken is None:
         reasons.append("has no date")
     elif backup.taken > now:

@@ -215,14 +215,6 @@ class ResourcesProof:
         return bad_verdict(self.name, self.checks)
 
 
-@dataclass(frozen=True, slots=True)
-class Identity:
-    """Whether a snapshot belongs to a given cluster; ``same`` is None if unknown."""
-
-    same: bool | None
-    sentence: str
-
-
 def all_passed(checks: Iterable[Check]) -> bool:
     """Whether there are checks and all of them passed."""
     outcomes = [check.outcome for check in checks]
@@ -242,96 +234,13 @@ def counted_grouped(number: int, one: str) -> str:
     return f"{grouped(number)} {one if number == 1 else one + 's'}"
 
 
-def same_cluster(proof: Proof, live: Iterable[Member], present: ClusterVersion | None = None) -> Identity:
-    """Compare the cluster ID and members of the snapshot with a running cluster.
-
-    A different ID decides: a reinstalled cluster has the same addresses, and maybe the same member IDs. An
-    equal ID does not, because clones share it.
-    """
-    facts = proof.facts
-    if facts is not None and present is not None and facts.openshift.other_than(present):
-        return another_installation(facts.openshift, present)
-    return whose(facts.members, live, facts.removed) if facts else whose((), live)
-
-
-def another_installation(found: ClusterVersion, present: ClusterVersion) -> Identity:
-    """The result for two different IDs."""
-    return Identity(False, f"Taken from another cluster: {found}; this one's ID is {present.cluster_id}.")
-
-
 def openshift_check(found: ClusterVersion) -> tuple[Check, ...]:
     """Check result with the snapshot's OpenShift cluster; empty if the snapshot has none."""
     return (Check(OPENSHIFT, Outcome.OK, f"Taken from {found}."),) if found.cluster_id else ()
 
 
-def whose(then: Iterable[Member], now: Iterable[Member], removed: Iterable[int] = ()) -> Identity:
-    """Compare the members of a backup with the present ones. ``removed``: IDs of
-    members removed before the backup.
-
-    Member IDs are derived from peer URLs, cluster token and time, so one common ID is proof. A restore
-    changes all IDs, and those of a dead cluster may be unknown: then a common address decides. Equal names
-    prove nothing, because names are reused. Only a different cluster has neither in common.
-    """
-    stored, live = {member.id: member for member in then}, tuple(now)
-    current = {member.id: member for member in live if member.listed}
-    if not stored:
-        return Identity(None, "The snapshot names no members: its cluster is unknown.")
-    if not live:
-        return Identity(None, "The members of the running cluster are unknown: nothing to compare with.")
-    known = common_ids(stored.values(), live)
-    common = [current[key].label for key in current if key in known]
-    if len(common) == len(current) == len(stored):
-        return Identity(True, f"Taken from this cluster: same names and IDs ({listed(common)}).")
-    if common:
-        gone = [stored[key].label for key in stored if key not in current]
-        new = [current[key].label for key in current if key not in stored]
-        parts = [f"without {listed(gone)} now" if gone else "", f"with {listed(new)} now" if new else ""]
-        changes = listed([part for part in parts if part])
-        return Identity(True, f"Taken from this cluster: same IDs ({listed(common)}), {changes}.")
-    if returned := [current[key].label for key in current if key in set(removed)]:
-        return Identity(
-            True, f"Taken from this cluster at a later time: {listed(returned)} had been removed by then."
-        )
-    if shared := sorted(common_addresses(stored.values(), live)):
-        same = f"same {'address' if len(shared) == 1 else 'addresses'} ({listed(shared)})"
-        ids = "other IDs, as after a restore" if current else "the IDs of its members are unknown now"
-        return Identity(True, f"Taken from this cluster: {same}; {ids}.")
-    if not current:
-        return Identity(
-            None,
-            "It may be of another cluster: the IDs of the members are unknown now, and no address matches.",
-        )
-    names = sorted({m.name for m in stored.values() if m.name} & {m.name for m in current.values()})
-    if names:
-        return Identity(
-            False,
-            f"Taken from another cluster: only the names match ({listed(names)}), no ID and no address.",
-        )
-    its_members = listed([f"{m.label} ({m.hex_id})" for m in stored.values()])
-    return Identity(
-        False, f"Taken from another cluster: its members are {its_members}, none of them is in this one."
-    )
-
-
-def common_ids(then: Iterable[Member], now: Iterable[Member]) -> set[int]:
-    """Common member IDs; only members of a member list have real ones."""
-    return {member.id for member in now if member.listed} & {member.id for member in then}
-
-
-def common_addresses(then: Iterable[Member], now: Iterable[Member]) -> set[str]:
-    """Common peer and client URLs."""
-    return _urls(now) & _urls(then)
-
-
-def _urls(members: Iterable[Member]) -> set[str]:
-    return {url for member in members for url in (*member.peer_urls, *member.client_urls)}
-
-
-def behind(proof: Proof, live_revision: int) -> str:
-    """Sentence with the number of writes (revisions) that the snapshot is behind the running cluster."""
-    if proof.facts is None:
-        return "The revision of the snapshot is unknown."
-    own = proof.facts.last_revision
+def behind(own: int, live_revision: int) -> str:
+    """Sentence with the number of writes (revisions) that a snapshot is behind the running cluster."""
     revisions = f"revision {grouped(own)}, live {grouped(live_revision)}"
     if own == live_revision:
         return f"Nothing was written since: {revisions}."

@@ -6,21 +6,22 @@ from collections.abc import Iterable
 from functools import lru_cache
 
 from etcdtui.model.backups.locations import HERE, Backup, BackupCopy, Location, LocationKind
+from etcdtui.model.backups.origin import RunningCluster
 from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.members import Member
 from etcdtui.text import clean, listed
 
 
 def foreign_to(view: ClusterView, backup: Backup) -> bool | None:
     """``Backup.foreign`` for the viewed cluster."""
-    return backup.foreign(*identity_of(view))
+    return backup.foreign(identity_of(view))
 
 
-def identity_of(view: ClusterView) -> tuple[str, tuple[Member, ...], str]:
-    """Arguments for ``Backup.foreign``: the cluster's name, members and OpenShift ID."""
+def identity_of(view: ClusterView) -> RunningCluster:
+    """What identifies the viewed cluster."""
     listed = view.members.value
-    return view.name, listed.members if listed else (), view.openshift.cluster_id
+    etcd_id = f"{listed.cluster_id:x}" if listed and listed.cluster_id else ""
+    return RunningCluster(view.name, listed.members if listed else (), view.openshift, etcd_id)
 
 
 def silent(view: ClusterView) -> frozenset[Location]:
@@ -83,14 +84,12 @@ def download_source(view: ClusterView, backup: Backup, *, from_hosts: bool) -> B
 
 def _ours(view: ClusterView) -> tuple[Backup, ...]:
     """Verified backups of this cluster, newest first."""
-    return _proven_of(IdentityKey(view.known_backups), *identity_of(view))
+    return _proven_of(IdentityKey(view.known_backups), identity_of(view))
 
 
 @lru_cache(maxsize=16)
-def _proven_of(
-    backups: IdentityKey[tuple[Backup, ...]], cluster: str, members: tuple[Member, ...], openshift_id: str
-) -> tuple[Backup, ...]:
-    return tuple(b for b in backups.value if b.proven and b.foreign(cluster, members, openshift_id) is False)
+def _proven_of(backups: IdentityKey[tuple[Backup, ...]], cluster: RunningCluster) -> tuple[Backup, ...]:
+    return tuple(b for b in backups.value if b.proven and b.foreign(cluster) is False)
 
 
 @lru_cache(maxsize=32)

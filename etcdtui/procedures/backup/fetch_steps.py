@@ -10,19 +10,22 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from etcdtui import __version__
-from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.errors import NotAllowed
 from etcdtui.local_files import PART, alone_in, faults, landed, own_folder, replace_small, room_for, sha256_of
-from etcdtui.model.backups.file_names import AGE, manifest_name
-from etcdtui.model.backups.host_files import BackupSet, FoundFile, join
+from etcdtui.model.backups.file_names import AGE
+from etcdtui.model.backups.host_files import stamp_of
 from etcdtui.model.backups.locations import HERE
-from etcdtui.model.backups.manifest import Copy, File, Manifest
+from etcdtui.model.backups.manifest import BadManifest, Copy, File, Manifest
 from etcdtui.model.backups.manifest_check import corrected
-from etcdtui.model.backups.verification import IDENTITY, RESTORED, Check, Outcome, same_cluster
+from etcdtui.model.backups.origin import identify
+from etcdtui.model.backups.verification import IDENTITY, RESTORED
+from etcdtui.model.cluster import backup_inventory
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.backup import manifests
-from etcdtui.procedures.backup.download import SIGN, named_checks, prove_files
+from etcdtui.procedures.backup.arrived import prove_arrived
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import Reporter, StepContext
+from etcdtui.refusals import Refusal
 from etcdtui.stores.backup_locations import ConfiguredStore
 from etcdtui.stores.base import Store, WrongDigest
 from etcdtui.stores.download import fetch
@@ -167,46 +170,31 @@ def _prove(world: StepContext, wanted: Wanted, folder: Path, report: Reporter) -
     fetched_manifest = _noted(folder)
     if fetched_manifest is None:
         raise NotAllowed(f"Nothing was fetched to {folder} by etcdtui.", "Fetch it again.")
-    made = _set_here(folder, fetched_manifest, wanted.stamp)
-    proof, resources = prove_files(made, folder, report)
-    came = {proof.name: proof.sha256, resources.name: resources.sha256}
-    checks = [*named_checks(proof, resources), _same_as_manifest(fetched_manifest, came, wanted.store)]
-    for check in checks:
-        report.say(f"{SIGN[check.outcome]} {check.name}: {check.sentence}")
-    short = next((check for check in checks if not check.ok), None)
-    if short is not None:
-        aside = manifests.refute(folder / manifest_name(made))
-        told_so = f"{proof.name} is NOT good: {short.sentence} Move {folder} away and fetch it again. {aside}"
-        return CheckResult(False, told_so.rstrip())
-    now = manifests.moment(world.now())
-    manifest = replace(
-        fetched_manifest,
-        etcdtui=__version__,
-        proven=now,
-        checks=(*checks, *(check for check in fetched_manifest.checks if check.name in KEPT)),
+    digests = {file.name: file.sha256 for file in fetched_manifest.files}
+    if {stamp_of(name) for name in digests} != {wanted.stamp}:
+        said = f"{folder} does not hold the backup {clean(wanted.stamp)}: {clean(', '.join(digests))}."
+        raise NotAllowed(said, "Take another one.", code=Refusal.BAD_BACKUP)
+    came = prove_arrived(folder, wanted.store, digests, report)
+    if rejected := came.reject_if_bad():
+        return rejected
+    proof, now = came.proof, manifests.moment(world.now())
+    assert proof.facts is not None
+    checks = (*came.checks, *(check for check in fetched_manifest.checks if check.name in KEPT))
+    manifest = corrected(
+        replace(fetched_manifest, etcdtui=__version__, proven=now, checks=checks), proof.facts
     )
-    if proof.facts is not None:
-        manifest = corrected(manifest, proof.facts)
     copy = Copy(HERE.label, str(folder), now, f"sha256 made here, as the manifest in {wanted.store} says")
-    manifest = manifests.with_copy(manifest, copy)
-    with manifests.alone_with(folder / manifest_name(made)):
-        with suppress(EtcdTuiError):  # there is none yet, or it is invalid
-            manifest = manifests.remembering(manifest, manifests.kept(folder)[1])
-        manifests.keep(folder, made, manifest)
-    view = world.view()
-    whose = same_cluster(proof, view.members.value.members if view.members.value else (), view.openshift)
+    manifest = came.keep(manifests.with_copy(manifest, copy))
+    whose = identify(proof.facts, backup_inventory.identity_of(world.view()))
     if not manifest.good:
-        return CheckResult(False, f"{proof.name} is here whole, but {manifests.NOT_RESTORED}")
-    if whose.same is False and manifest.openshift_id != fetched_manifest.openshift_id:
-        return CheckResult(False, f"{proof.name} is not to be restored here. {whose.sentence}")
-    note = "" if whose.same else f" {whose.sentence}"
-    return CheckResult(True, f"{proof.verdict} {resources.verdict} Both are in {folder}.{note}")
-
-
-def _same_as_manifest(manifest: Manifest, came: dict[str, str], store: str) -> Check:
-    if came == {file.name: file.sha256 for file in manifest.files}:
-        return Check("arrival", Outcome.OK, f"Both SHA-256 are those of the manifest in {store}.")
-    return Check("arrival", Outcome.FAILED, f"A file is not the one that the manifest in {store} tells of.")
+        return CheckResult(
+            False, f"{proof.name} is here whole, but {manifests.NOT_RESTORED}", code=Refusal.BAD_BACKUP
+        )
+    if whose.foreign and manifest.openshift_id != fetched_manifest.openshift_id:
+        said = f"{proof.name} is not to be restored here. {whose.sentence}"
+        return CheckResult(False, said, code=Refusal.OTHER_CLUSTER)
+    note = "" if whose.foreign is False else f" {whose.sentence}"
+    return CheckResult(True, f"{proof.verdict} {came.resources.verdict} Both are in {folder}.{note}")
 
 
 def _manifest_there(store: Store, wanted: Wanted) -> tuple[bytes, Manifest]:
@@ -259,15 +247,9 @@ def _missing(folder: Path, piece: _Piece) -> int:
 
 def _noted(folder: Path) -> Manifest | None:
     """The saved manifest of the store. Raises LocalFault."""
-    path = folder / NAME
-    if not path.exists():
-        return None
-    with faults(f"{path} cannot be read"):
-        raw = path.read_bytes()
-    try:
-        return manifests.parsed(raw, str(path))
-    except EtcdTuiError:
-        return None  # it is downloaded again
+    with suppress(BadManifest):  # it is downloaded again
+        return manifests.read(folder / NAME)
+    return None
 
 
 def _all_here(folder: Path, manifest: Manifest) -> bool:
@@ -276,17 +258,3 @@ def _all_here(folder: Path, manifest: Manifest) -> bool:
         return all(landed(path) and path.stat().st_size == size for path, size in paths)
     except OSError:
         return False
-
-
-def _set_here(folder: Path, manifest: Manifest, stamp: str) -> BackupSet:
-    """The two local files. Raises NotAllowed, LocalFault."""
-    names = [file.name for file in manifest.files]
-    with faults(f"{folder} cannot be read"):
-        seen = [(name, (folder / name).stat()) for name in names]
-    sets = join(FoundFile(HERE.label, str(folder), name, s.st_size, s.st_mtime) for name, s in seen)
-    if len(sets) != 1 or sets[0].stamp != stamp:
-        raise NotAllowed(
-            f"{folder} does not hold the backup {clean(stamp)}: {clean(', '.join(names))}.",
-            "Take another one.",
-        )
-    return sets[0]

@@ -8,10 +8,12 @@ from pathlib import Path
 from etcdtui.model.backups.file_names import folder_name, manifest_name
 from etcdtui.model.backups.locations import HERE, BackupCopy
 from etcdtui.model.backups.manifest import Copy
+from etcdtui.model.backups.origin import identify
 from etcdtui.model.backups.verification import Check, Outcome, Proof, ResourcesProof
+from etcdtui.model.cluster.backup_inventory import identity_of
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup import manifests
-from etcdtui.procedures.backup.download import identity, named_checks
+from etcdtui.procedures.backup.arrived import named_checks
 
 
 def write_first(view: ClusterView, copy: BackupCopy, proof: Proof, resources: ResourcesProof) -> Check:
@@ -19,7 +21,7 @@ def write_first(view: ClusterView, copy: BackupCopy, proof: Proof, resources: Re
     another cluster. Returns the check of its identity, or that it was written. Raises NotAllowed, LocalFault.
     """
     folder, found = Path(copy.set.directory), copy.set
-    whose = identity(view, proof, view.openshift)
+    whose = identify(proof.facts, identity_of(view)).check
     host = next((h.name for h in view.hosts if folder.name == folder_name(found.stamp, h.name)), "")
     at = manifests.moment(view.now)
     manifest = manifests.manifest_of(

@@ -19,7 +19,7 @@ from etcdtui.model.backups.host_files import BackupSet
 from etcdtui.model.backups.listing import LARGEST
 from etcdtui.model.backups.manifest import SUFFIX, BadManifest, Copy, File, Manifest, from_json, to_json
 from etcdtui.model.backups.manifest_check import corrected
-from etcdtui.model.backups.verification import RESTORED, Check, Proof, ResourcesProof
+from etcdtui.model.backups.verification import Check, Proof, ResourcesProof
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.remote.download import host_digest
@@ -97,16 +97,6 @@ def with_copy(manifest: Manifest, copy: Copy) -> Manifest:
 def content(manifest: Manifest) -> bytes:
     """The manifest as bytes, the same for all locations."""
     return (json.dumps(to_json(manifest), indent=2, ensure_ascii=False) + "\n").encode()
-
-
-def remembering(manifest: Manifest, earlier: Manifest) -> Manifest:
-    """Keep an earlier rehearsal result for the same snapshot, which a
-    new verification does not invalidate."""
-    found = [check for check in earlier.checks if check.name == RESTORED]
-    if not found or earlier.snapshot.sha256 != manifest.snapshot.sha256:
-        return manifest
-    others = [check for check in manifest.checks if check.name != RESTORED]
-    return replace(manifest, checks=(*others, *found))
 
 
 def correct(snapshot: Path, proof: Proof) -> str:

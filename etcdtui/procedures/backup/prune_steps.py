@@ -14,8 +14,9 @@ from etcdtui.local_files import PART, Landing, alone_in, faults, sync_folder
 from etcdtui.model.backups.file_names import AGE, manifest_name
 from etcdtui.model.backups.locations import HERE, Backup, BackupCopy, Location, LocationKind
 from etcdtui.model.backups.manifest import SUFFIX
+from etcdtui.model.backups.origin import Origin, RunningCluster, identify
 from etcdtui.model.backups.retention import Doomed, Kept, Rule, doomed
-from etcdtui.model.cluster.backup_inventory import silent
+from etcdtui.model.cluster.backup_inventory import identity_of, silent
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup import manifests
@@ -74,14 +75,14 @@ def rules_of(locations: BackupLocations) -> Callable[[Location], Rule]:
 
 def rulings(view: ClusterView, locations: BackupLocations, now: float) -> Mapping[Location, Doomed]:
     """What to keep and to remove in each location that has a rule and can be listed."""
-    rule_of, cluster, unlisted = rules_of(locations), _cluster_id(view), silent(view)
+    rule_of, cluster, unlisted = rules_of(locations), identity_of(view), silent(view)
     placed: dict[Location, list[Kept]] = {}
     for backup in view.known_backups:
         for copy in backup.copies:
             if not _of_others(view, copy):
                 placed.setdefault(copy.place, []).append(_kept(backup, copy, cluster))
     return {
-        place: doomed(copies, rule_of(place), now, cluster, zone=None)
+        place: doomed(copies, rule_of(place), now, zone=None)
         for place, copies in placed.items()
         if place not in unlisted and not rule_of(place).empty
     }
@@ -112,8 +113,16 @@ def sure_of_the_time(view: ClusterView, locations: BackupLocations) -> None:
             )
 
 
-def _cluster_id(view: ClusterView) -> str:
-    return f"{view.members.value.cluster_id:x}" if view.members.value else ""
+def _origin(copy: BackupCopy, cluster: RunningCluster) -> Origin:
+    """A removal cannot be undone: here a backup is this cluster's only if etcd's ID says so too."""
+    manifest = copy.manifest
+    if manifest is None:
+        # Left by an abandoned fetch in this cluster's own folder.
+        left = copy.place == HERE and copy.set.partial and not (copy.trouble or copy.unread)
+        return Origin.THIS if left and cluster.etcd_id else Origin.UNKNOWN
+    origin = identify(manifest, cluster).origin
+    unproven = origin is Origin.THIS and not (cluster.etcd_id and manifest.cluster_id == cluster.etcd_id)
+    return Origin.UNKNOWN if unproven else origin
 
 
 def removable_backups(view: ClusterView, locations: BackupLocations, now: float) -> tuple[Pruned, ...]:
@@ -128,19 +137,14 @@ def removable_backups(view: ClusterView, locations: BackupLocations, now: float)
 
 def _orphans(view: ClusterView, locations: BackupLocations) -> Iterator[Pruned]:
     """Manifests of this cluster whose files are gone, left by an interrupted removal."""
-    rule_of, cluster, unlisted = rules_of(locations), _cluster_id(view), silent(view)
+    rule_of, cluster, unlisted = rules_of(locations), identity_of(view), silent(view)
     for seen in view.places:
         if seen.place in unlisted or rule_of(seen.place).empty:
             continue
         for placed in seen.sets.value or ():
             manifest = placed.manifest
-            if (
-                _of_others(view, placed)
-                or placed.set.files
-                or manifest is None
-                or not cluster
-                or manifest.cluster_id != cluster
-            ):
+            ours = _origin(placed, cluster) is Origin.THIS and not _of_others(view, placed)
+            if manifest is None or placed.set.files or not ours:
                 continue
             if manifest.snapshot.name.removesuffix(".db") + SUFFIX == manifest_name(placed.set):
                 yield Pruned(placed, "its files are gone already")
@@ -216,8 +220,7 @@ class Thinning:
         locations = self._rules.apply(world.backup_locations) if self._rules else world.backup_locations
         view = world.look_at_places(LOOK)
         sure_of_the_time(view, locations)
-        # Without the cluster's own ID, all would count as another cluster's.
-        stay = strangers(rulings(view, locations, world.now())) if _cluster_id(view) else ""
+        stay = strangers(rulings(view, locations, world.now()))
         return removable_backups(view, locations, world.now()), stay
 
 
@@ -314,16 +317,12 @@ def _counts(backups: int, manifests: int) -> str:
     return listed([*words, *([counted(manifests, "left-over manifest")] if manifests else [])])
 
 
-def _kept(backup: Backup, copy: BackupCopy, cluster: str) -> Kept:
+def _kept(backup: Backup, copy: BackupCopy, cluster: RunningCluster) -> Kept:
     manifest = copy.manifest
-    known = manifest.cluster_id if manifest else ""
-    bare = manifest is None and not copy.trouble and not copy.unread
-    if bare and copy.place == HERE and copy.set.partial:
-        known = cluster  # left by an abandoned fetch in this cluster's own folder
     return Kept(
         key=copy,
         taken=manifest.taken.timestamp() if manifest else copy.set.taken,
-        cluster=known or None,
+        origin=_origin(copy, cluster),
         proven=copy.proven,
         complete=copy.complete,
         recognised=copy.set.packed is None,

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from etcdtui.model.advice.surviving_data import Survivor, best, gap, label
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.backups.verification import whose
-from etcdtui.model.cluster.backup_inventory import foreign_to
+from etcdtui.model.backups.origin import identify
+from etcdtui.model.cluster.backup_inventory import foreign_to, identity_of
 from etcdtui.model.cluster.health import Level, judge
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.model.revision_bump import in_revisions
 from etcdtui.procedures.restore.decision import ANSWERS, MAY_ANSWER, Acceptance, ChosenBackup
 
@@ -31,18 +30,13 @@ def to_accept(
                 f"take {view.name} back",
             )
         )
-    told_by = backup.manifest
-    if told_by is not None and foreign_to(view, backup) is None:
-        listing = view.members.value
-        told = whose(told_by.members, listing.members if listing else ()).sentence
-        if not told_by.cluster:
-            of = ClusterVersion(told_by.openshift_id, told_by.openshift_version)
-            told = f"It was taken from {of}, and the ID of {view.name} is not known."
+    whose = identify(backup.manifest, identity_of(view))
+    if backup.manifest is not None and whose.foreign is None:
         said.append(
             Acceptance(
                 "identity",
                 "Confirm whose backup it is",
-                f"The {name} may be of another cluster, and would then destroy {view.name}. {told}",
+                f"The {name} may be of another cluster, and would then destroy {view.name}. {whose.sentence}",
                 f"{backup.stamp} is of {view.name}",
             )
         )

@@ -15,7 +15,6 @@ from etcdtui.model.backups.locations import HERE, Backup, BackupCopy, LocationKi
 from etcdtui.model.backups.manifest import Manifest
 from etcdtui.model.cluster.backup_inventory import foreign_to, last_proven
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.model.revision_bump import in_revisions
 from etcdtui.monitoring.saved_inventory import path_of
 from etcdtui.openshift.restore_scripts import HostReport, RestoreScript, recognise, unfit
@@ -136,7 +135,7 @@ def as_read(view: ClusterView, backup: Backup, taken: ChosenBackup) -> ChosenBac
 
 def _cluster_of(told: Manifest, view: ClusterView) -> str:
     """What distinguishes the backup's cluster from this one."""
-    then, now = ClusterVersion(told.openshift_id, told.openshift_version), view.openshift
+    then, now = told.openshift, view.openshift
     if then.other_than(now):
         return f"{then}; {view.name} has the ID {now.cluster_id}"
     return listed([told.cluster, f"members {listed([m.label for m in told.members])}"])

@@ -9,21 +9,18 @@ from typing import TYPE_CHECKING
 from etcdtui.model.backups.contents import NUMBERS, Summary, Tally, shortened
 from etcdtui.model.backups.locations import HERE, Backup, BackupCopy, LocationKind
 from etcdtui.model.backups.manifest import Manifest
+from etcdtui.model.backups.origin import RunningCluster, identify
 from etcdtui.model.backups.verification import (
     Check,
-    Proof,
-    SnapshotFacts,
     all_passed,
-    another_installation,
     behind,
-    same_cluster,
 )
-from etcdtui.model.cluster.backup_inventory import download_source, foreign_to
+from etcdtui.model.cluster.backup_inventory import download_source, foreign_to, identity_of
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.procedures.backup.inspect import Reverification
 from etcdtui.text import age, clean, counted, grouped, listed, size
-from etcdtui.ui.backups.symbols import OUTCOME, copy_state, members_of, verdict, when
+from etcdtui.ui.backups.symbols import OUTCOME, copy_state, verdict, when
 from etcdtui.ui.rendering.document_rows import TITLES, heading, titled
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, fit
 
@@ -82,9 +79,8 @@ def again(verification: Reverification, present: ClusterVersion) -> list[Paragra
         advice = "Do not restore from this copy: it differs from the backup that was verified."
         out.append(Paragraph((("→ ", Role.KEY), (advice, Role.PLAIN)), 2))
     facts = verification.snapshot.facts
-    if facts is not None and facts.openshift.other_than(present):
-        whose = another_installation(facts.openshift, present).sentence
-        out.append(Paragraph((("✗ ", Role.BAD), (f"Never restore it here. {whose}", Role.PLAIN)), 2))
+    if (whose := identify(facts, RunningCluster(openshift=present))).foreign:
+        out.append(Paragraph((("✗ ", Role.BAD), (f"Never restore it here. {whose.sentence}", Role.PLAIN)), 2))
     titled_facts = facts.sentences if facts is not None else ()
     return [
         *out,
@@ -173,29 +169,13 @@ def _times(view: ClusterView, backup: Backup) -> Iterator[Paragraph]:
 
 
 def _identity(view: ClusterView, manifest: Manifest) -> Iterator[Paragraph]:
-    facts = SnapshotFacts(
-        manifest.revision,
-        manifest.entries,
-        manifest.live_keys,
-        manifest.snapshot.size,
-        members=manifest.members,
-        openshift=ClusterVersion(manifest.openshift_id, manifest.openshift_version),
-    )
-    proof = Proof(
-        manifest.snapshot.name, manifest.snapshot.size, manifest.snapshot.sha256, manifest.checks, facts
-    )
+    whose = identify(manifest, identity_of(view))
     yield titled("Revision", f"{grouped(manifest.revision)}, {grouped(manifest.live_keys)} live keys")
-    if facts.openshift.other_than(view.openshift):  # revisions of different clusters are not comparable
-        whose = another_installation(facts.openshift, view.openshift)
-        yield titled("Identity", clean(whose.sentence, 1000), Role.WARN)
-        return
-    live = [s.revision for e in view.endpoints if (s := e.status.value) is not None and s.revision]
-    yield titled(
-        "", clean(behind(proof, max(live))) if live else "The live revision is not known.", Role.MUTED
-    )
-    same = same_cluster(proof, members_of(view))
-    role = Role.PLAIN if same.same else Role.WARN
-    yield titled("Identity", clean(same.sentence, 1000), role)
+    if not whose.foreign:  # revisions of different clusters are not comparable
+        live = [s.revision for e in view.endpoints if (s := e.status.value) is not None and s.revision]
+        gap = behind(manifest.revision, max(live)) if live else "The live revision is not known."
+        yield titled("", gap, Role.MUTED)
+    yield titled("Identity", clean(whose.sentence, 1000), Role.PLAIN if whose.foreign is False else Role.WARN)
     names = f"called {clean(manifest.cluster, 60)} then" if manifest.cluster else ""
     ids = [f"etcd {manifest.cluster_id}" if manifest.cluster_id else "", clean(manifest.openshift_id, 60)]
     yield titled("", ", ".join(word for word in (names, *ids) if word), Role.MUTED)

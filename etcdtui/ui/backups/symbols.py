@@ -8,8 +8,6 @@ from datetime import datetime
 from etcdtui.model.backups.host_files import Completeness
 from etcdtui.model.backups.locations import Backup, BackupCopy
 from etcdtui.model.backups.verification import Outcome
-from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.members import Member
 from etcdtui.text import clean
 from etcdtui.ui.rendering.styled_text import Role, Span
 
@@ -48,11 +46,6 @@ def when(backup: Backup) -> str:
     """For example 2026-11-23 02:00, in local time; file names use the host's time."""
     taken = backup.taken
     return clean(backup.stamp, 20) if taken is None else f"{datetime.fromtimestamp(taken):%Y-%m-%d %H:%M}"
-
-
-def members_of(view: ClusterView) -> tuple[Member, ...]:
-    """The known members, for a comparison with those in a backup."""
-    return view.members.value.members if view.members.value else ()
 
 
 def verdict(backup: Backup, foreign: bool | None) -> Span:

@@ -12,9 +12,9 @@ from textual import on
 from textual.binding import BindingType
 
 from etcdtui.model.backups.locations import Backup, BackupCopy, LocationKind
+from etcdtui.model.backups.origin import RunningCluster
 from etcdtui.model.cluster.backup_inventory import identity_of
 from etcdtui.model.cluster.view import FRESH_HOST, ClusterView
-from etcdtui.model.members import Member
 from etcdtui.model.problems import Problem
 from etcdtui.model.readings import Reading
 from etcdtui.model.write_keys import WriteKey
@@ -65,7 +65,7 @@ class BackupsPane(Table[Row]):
         self._short: dict[str, str] = {}
         self._old: dict[str, str] = {}  # by host: age of an outdated file list
         self._now = self._limit = 0.0  # present time, and the time before which a backup counts as too old
-        self._cluster: tuple[str, tuple[Member, ...], str] = ("", (), "")
+        self._cluster = RunningCluster()
 
     @property
     def count(self) -> tuple[int, int]:
@@ -98,7 +98,7 @@ class BackupsPane(Table[Row]):
         marks = (young, ages, int(view.now) // 3600, self._old, self._short, self._cluster)
         if marks != self._marks or known is not self._known:
             cluster = self._cluster
-            self._days = by_day(known, view.now, lambda backup: not backup.foreign(*cluster)) if known else ()
+            self._days = by_day(known, view.now, lambda backup: not backup.foreign(cluster)) if known else ()
             self.set_foot(self._calendar)
         if marks != self._marks:
             self._marks = marks
@@ -119,7 +119,7 @@ class BackupsPane(Table[Row]):
         return (backup.taken or 0.0) < self._limit
 
     def _verdict(self, backup: Backup) -> Span:
-        return verdict(backup, backup.foreign(*self._cluster))
+        return verdict(backup, backup.foreign(self._cluster))
 
     def _place(self, copy: BackupCopy) -> str:
         name = clean(copy.place.label, 100)

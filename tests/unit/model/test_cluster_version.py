@@ -19,7 +19,7 @@ from etcdtui.etcd.snapshot.verify import prove
 from etcdtui.local_files import LocalFault
 from etcdtui.model.backups.grouping import join_places
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationKind, LocationView
-from etcdtui.model.backups.verification import same_cluster
+from etcdtui.model.backups.origin import RunningCluster, identify
 from etcdtui.model.cluster.backup_inventory import foreign_to
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.cluster_version import ClusterVersion
@@ -98,12 +98,12 @@ def test_foreign_text_in_it_stays_text() -> None:
 def test_another_id_outweighs_members_and_addresses_that_are_the_same(tmp_path: Path) -> None:
     proof = prove(written(tmp_path, OPENSHIFT))
     assert proof.facts is not None
-    ours = same_cluster(proof, proof.facts.members, ClusterVersion(FORMER))
-    other = same_cluster(proof, proof.facts.members, ClusterVersion(PRESENT))
-    assert ours.same is True and other.same is False
+    ours = identify(proof.facts, RunningCluster("", proof.facts.members, ClusterVersion(FORMER)))
+    other = identify(proof.facts, RunningCluster("", proof.facts.members, ClusterVersion(PRESENT)))
+    assert ours.foreign is False and other.foreign is True
     assert FORMER in other.sentence and PRESENT in other.sentence
     # What is not known decides nothing.
-    assert same_cluster(proof, proof.facts.members, ClusterVersion()).same is True
+    assert identify(proof.facts, RunningCluster("", proof.facts.members, ClusterVersion())).foreign is False
 
 
 def test_while_the_api_is_down_what_etcd_keeps_or_was_remembered_tells() -> None:

@@ -11,7 +11,7 @@ from etcdtui.etcd.snapshot.bbolt import Damaged, Unreadable
 from etcdtui.etcd.snapshot.verify import prove
 from etcdtui.etcd.snapshot.verify_resources import prove_resources
 from etcdtui.local_files import Moved
-from etcdtui.model.backups.verification import same_cluster
+from etcdtui.model.backups.origin import RunningCluster, identify
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.backup.copy_to_host import copy_to_host
 from etcdtui.procedures.backup.manifests import correct
@@ -216,8 +216,8 @@ def _prove(world: StepContext, report: Reporter, decided: RestoreDecision) -> Ch
     told = (backup.snapshot.sha256, backup.resources.sha256)
     if (proof.sha256, resources.sha256) != told:
         return CheckResult(False, f"The files in {folder} are not the ones of the manifest: another SHA-256.")
-    whose = same_cluster(proof, (), world.view().openshift)
-    if whose.same is False:
+    whose = identify(proof.facts, RunningCluster(openshift=world.view().openshift))
+    if whose.foreign:
         correct(folder / backup.snapshot.name, proof)  # so that no other plan uses it
         return CheckResult(False, f"{backup.snapshot.name} is not restored. {whose.sentence}")
     return CheckResult(True, f"{proof.verdict} {resources.verdict}")

@@ -20,13 +20,10 @@ from etcdtui.etcd.snapshot.revisions import PLAIN
 from etcdtui.etcd.snapshot.verify import _cluster, prove
 from etcdtui.model.backups.verification import (
     Alarm,
-    Identity,
     Outcome,
     Proof,
     SnapshotFacts,
     behind,
-    same_cluster,
-    whose,
 )
 from etcdtui.model.members import Member
 from tests.recorded import VERSIONS
@@ -245,21 +242,6 @@ def test_every_page_zeroed_is_found_by_the_structure(path: Path, version: str) -
     assert found == whole.facts.pages - whole.facts.free_pages
 
 
-def test_identity(path: Path) -> None:
-    proof = prove(path)
-    assert proof.facts is not None
-    (member,) = proof.facts.members
-    m1, m2 = Member(member.id, "m1"), Member(99, "m2")
-    assert same_cluster(proof, [m1]) == Identity(True, "Taken from this cluster: same names and IDs (m1).")
-    assert "with m2 now" in same_cluster(proof, [m1, m2]).sentence
-    other = same_cluster(proof, [Member(7, "m1")])
-    assert other.same is False and "only the names match (m1)" in other.sentence
-    stranger = same_cluster(proof, [m2])
-    assert stranger.same is False and "another cluster" in stranger.sentence
-    assert same_cluster(proof, []).same is None
-    assert same_cluster(Proof("x", 0, "", ()), [m1]).same is None
-
-
 def test_an_alarm_that_was_active_is_a_detail_of_its_check() -> None:
     facts = SnapshotFacts(1, 1, 1, 4096, members=(Member(1, "m1"),), alarms=(Alarm(1, "NOSPACE"),), term=4)
     structure = Structure(buckets=dict.fromkeys((b"key", b"meta", b"members")))  # type: ignore[arg-type]
@@ -268,26 +250,11 @@ def test_an_alarm_that_was_active_is_a_detail_of_its_check() -> None:
     assert ("alarms", "NOSPACE of m1") in facts.sentences and ("raft", "term 4") in facts.sentences
 
 
-def test_where_no_id_tells_an_address_does() -> None:
-    peer, client = "https://10.0.0.1:2380", "https://10.0.0.1:2379"
-    then = (Member(1, "m1", (peer,), (client,)),)
-    restored = whose(then, [Member(7, "m1", (peer,))])
-    assert restored.same and "same address" in restored.sentence and "as after a restore" in restored.sentence
-    named = whose(then, [Member(1, "", client_urls=(client,), listed=False)])  # the number is no ID
-    assert named.same and client in named.sentence and "IDs of its members are unknown" in named.sentence
-    elsewhere = (Member(1, "", client_urls=("https://10.0.0.9:2379",), listed=False),)
-    assert whose(then, elsewhere).same is None, "that proves no other cluster"
-    assert whose(then, [Member(7, "m1", ("https://10.0.0.9:2380",))]).same is False
-
-
-def test_behind(path: Path) -> None:
-    proof = prove(path)
-    assert proof.facts is not None
-    own = proof.facts.revision
-    assert behind(proof, own + 283).startswith("283 revisions behind: ")
-    assert behind(proof, own + 1).startswith("1 revision behind: ")
-    assert "Nothing was written" in behind(proof, own)
-    assert "AHEAD" in behind(proof, own - 1)
+def test_behind() -> None:
+    assert behind(9, 9 + 283).startswith("283 revisions behind: ")
+    assert behind(9, 10).startswith("1 revision behind: ")
+    assert "Nothing was written" in behind(9, 9)
+    assert "AHEAD" in behind(9, 8)
 
 
 def test_nothing_checked_is_nothing_proven() -> None:

@@ -93,7 +93,8 @@ def test_a_manifest_that_was_edited_is_named_and_its_backup_not_called_good(
     folder = Path(copy.set.directory)
     manifest = edited(folder, edit)
     assert cli.main(["verify", str(folder)]) == 1
-    (said,) = [line for line in capsys.readouterr().out.splitlines() if "is NOT good: " in line]
+    said = capsys.readouterr().out.splitlines()[-1]
+    assert said.startswith("NOT good: 1 of 2 files")
     assert sentence in said and said.endswith(EDITED) and said.count(". ") == 0
     assert cli.main(["verify", "--json", str(folder)]) == 1
     files = json.loads(capsys.readouterr().out)["files"]

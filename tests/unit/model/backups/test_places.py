@@ -13,9 +13,11 @@ from etcdtui.model.backups.grouping import join_places
 from etcdtui.model.backups.host_files import FoundFile, join
 from etcdtui.model.backups.locations import HERE, BackupCopy, Location, LocationKind, LocationView
 from etcdtui.model.backups.manifest import File, Manifest
+from etcdtui.model.backups.origin import RunningCluster
 from etcdtui.model.backups.verification import Check, Outcome
 from etcdtui.model.cluster.backup_inventory import last_proven, owed
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.model.members import Member, MemberList
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
@@ -203,21 +205,21 @@ def test_which_cluster_a_backup_is_of(
     told: Manifest | None, name: str, members: tuple[Member, ...], foreign: bool | None
 ) -> None:
     (backup,) = join_places([placed(HERE, told)])
-    assert backup.foreign(name, members) is foreign
+    assert backup.foreign(RunningCluster(name, members)) is foreign
 
 
 def test_one_whose_it_was_not_known_is_ours_only_by_an_id_or_an_address() -> None:
     open_ = (*GOOD, Check("identity", Outcome.NOT_APPLICABLE, "Nobody can tell."))
     (backup,) = join_places([placed(HERE, manifest(checks=open_))])
-    assert backup.proven and backup.foreign("prod", ()) is None
-    assert backup.foreign("prod", (member(1),)) is False
+    assert backup.proven and backup.foreign(RunningCluster("prod", ())) is None
+    assert backup.foreign(RunningCluster("prod", (member(1),))) is False
 
 
 def test_another_identity_of_openshift_decides_and_the_same_one_does_not() -> None:
     (backup,) = join_places([placed(HERE, manifest(openshift_id="8c1f"))])
-    assert backup.foreign("prod", (member(1),), "77aa") is True
-    assert backup.foreign("prod", (member(1),), "8c1f") is False
-    assert backup.foreign("prod", ELSEWHERE, "8c1f") is None
+    assert backup.foreign(RunningCluster("prod", (member(1),), ClusterVersion("77aa"))) is True
+    assert backup.foreign(RunningCluster("prod", (member(1),), ClusterVersion("8c1f"))) is False
+    assert backup.foreign(RunningCluster("prod", ELSEWHERE, ClusterVersion("8c1f"))) is None
     view = view_of(placed(HERE, manifest(openshift_id="8c1f")))
     assert last_proven(view) is not None
     assert last_proven(replace(view, api=api(cluster_id="77aa"))) is None

@@ -10,6 +10,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
+from etcdtui.model.backups.origin import Origin
 from etcdtui.model.backups.retention import Kept, Rule, doomed, rule_of_words
 from tests.support.records import store
 
@@ -68,11 +69,11 @@ def test_words_that_are_no_rule(text: str, said: str) -> None:
 
 def daily(count: int, **changes: object) -> list[Kept]:
     """One proven backup at noon of each of the last days."""
-    return [replace(Kept(i, NOW - i * DAY, "prod", proven=True), **changes) for i in range(count)]
+    return [replace(Kept(i, NOW - i * DAY, Origin.THIS, proven=True), **changes) for i in range(count)]
 
 
 def kept(sets, rule):
-    return [r.backup.key for r in doomed(sets, rule, NOW, "prod").keep]
+    return [r.backup.key for r in doomed(sets, rule, NOW).keep]
 
 
 @pytest.mark.parametrize(
@@ -93,7 +94,7 @@ def test_what_each_part_keeps(rule: Rule, stays) -> None:
 
 
 def test_reasons_are_told_for_both() -> None:
-    ruling = doomed(daily(3), Rule(count=1, weekly=1), NOW, "prod")
+    ruling = doomed(daily(3), Rule(count=1, weekly=1), NOW)
     assert ruling.keep[0].reasons == (
         "is the last verified backup",
         "is one of the 1 newest verified",
@@ -103,7 +104,7 @@ def test_reasons_are_told_for_both() -> None:
 
 
 def test_the_last_proven_one_stays_however_old() -> None:
-    old = Kept("old", NOW - 900 * DAY, "prod", proven=True)
+    old = Kept("old", NOW - 900 * DAY, Origin.THIS, proven=True)
     newer = [replace(b, proven=False) for b in daily(5)]
     assert kept([*newer, old], Rule(count=1)) == [0, 1, 2, 3, 4, "old"]
 
@@ -117,7 +118,7 @@ def test_unproven_ones_take_no_place_and_go() -> None:
     sets[1] = replace(sets[1], proven=False)
     assert kept(sets, Rule(count=2)) == [0, 2]
     sets[2] = replace(sets[2], complete=False)
-    ruling = doomed(sets, Rule(count=2), NOW, "prod")
+    ruling = doomed(sets, Rule(count=2), NOW)
     assert [r.backup.key for r in ruling.keep] == [0, 3]
     assert "is incomplete" in ruling.delete[1].reasons[0]
 
@@ -126,15 +127,16 @@ def test_a_dirty_one_takes_no_place_of_a_clean_one() -> None:
     sets = daily(3)
     sets[0] = replace(sets[0], dirty=True)
     assert kept(sets, Rule(count=1)) == [0, 1]  # it is newer than the last one to rely on
-    later = doomed([*daily(1), replace(sets[0], key="dirty", taken=NOW - DAY)], Rule(count=2), NOW, "prod")
+    later = doomed([*daily(1), replace(sets[0], key="dirty", taken=NOW - DAY)], Rule(count=2), NOW)
     assert [r.reasons for r in later.delete] == [("is possibly dirty, and newer clean ones stay",)]
 
 
 @pytest.mark.parametrize(
     ("change", "why"),
     [
-        ({"cluster": "test"}, "is of another cluster"),
-        ({"cluster": None}, "is of an unknown cluster"),
+        ({"origin": Origin.OTHER}, "is of another cluster"),
+        ({"origin": Origin.BEFORE_RESTORE}, "is from before a restore"),
+        ({"origin": Origin.UNKNOWN}, "is of an unknown cluster"),
         ({"recognised": False}, "contains other files"),
         ({"taken": None}, "has no date"),
         ({"taken": NOW + 1}, "is dated in the future"),
@@ -143,8 +145,8 @@ def test_a_dirty_one_takes_no_place_of_a_clean_one() -> None:
     ],
 )
 def test_what_always_stays_and_fills_no_place(change, why) -> None:
-    odd = replace(Kept("odd", NOW - 90 * DAY, "prod", proven=True), **change)
-    ruling = doomed([odd, *daily(3)], Rule(count=2), NOW, "prod")
+    odd = replace(Kept("odd", NOW - 90 * DAY, Origin.THIS, proven=True), **change)
+    ruling = doomed([odd, *daily(3)], Rule(count=2), NOW)
     reasons = {r.backup.key: r.reasons for r in ruling.keep}
     assert reasons["odd"] == (why,)
     assert set(reasons) == {"odd", 0, 1}
@@ -154,14 +156,10 @@ def test_copies_of_one_backup_use_up_one_place() -> None:
     """A restore leaves a second copy in the backup folder of its host."""
     sets = [replace(b, backup=b.key) for b in daily(4)]
     copies = [replace(sets[number], key=f"copy of {number}") for number in (0, 3)]
-    ruling = doomed([*sets, *copies], Rule(count=2), NOW, "prod")
+    ruling = doomed([*sets, *copies], Rule(count=2), NOW)
     assert [r.backup.key for r in ruling.keep] == [0, "copy of 0", 1]
     assert ruling.keep[1].reasons == ("is another copy of one that stays",)
     assert [r.backup.key for r in ruling.delete] == [2, 3, "copy of 3"]
-
-
-def test_an_unknown_own_identity_deletes_nothing() -> None:
-    assert not doomed([replace(b, cluster="") for b in daily(9)], Rule(count=1), NOW, "").delete
 
 
 def test_a_rule_of_less_than_nothing() -> None:
@@ -174,7 +172,7 @@ SETS = st.lists(
         Kept,
         key=st.none(),
         taken=st.none() | st.floats(0, NOW + 9 * DAY),
-        cluster=st.sampled_from([None, "prod", "prod", "prod", "test"]),
+        origin=st.sampled_from([*Origin, Origin.THIS, Origin.THIS, Origin.THIS]),
         proven=st.booleans(),
         recognised=st.sampled_from([True, True, True, False]),
         complete=st.sampled_from([True, True, False]),
@@ -190,20 +188,22 @@ RULES = st.builds(
 
 @given(SETS, RULES, st.randoms(use_true_random=False))
 def test_what_no_rule_may_do(sets, rule, random) -> None:
-    ruling = doomed(sets, rule, NOW, "prod")
+    ruling = doomed(sets, rule, NOW)
     gone = [r.backup for r in ruling.delete]
     stays = [r.backup for r in ruling.keep]
     assert sorted(b.key for b in [*gone, *stays]) == [b.key for b in sets]  # each once
     assert all(r.reasons for r in [*ruling.keep, *ruling.delete])
     for backup in gone:
-        assert backup.cluster == "prod" and backup.recognised and not backup.busy
+        assert backup.origin is Origin.THIS and backup.recognised and not backup.busy
         assert backup.taken is not None and backup.taken <= NOW
         # A newer proven backup of this cluster always stays.
-        assert any(b.proven and b.complete and b.cluster == "prod" and b.taken >= backup.taken for b in stays)
+        assert any(
+            b.proven and b.complete and b.origin is Origin.THIS and b.taken >= backup.taken for b in stays
+        )
     if rule.empty:
         assert not gone
     # Nothing changes when it is done and asked again, nor with the order.
-    assert not doomed(stays, rule, NOW, "prod").delete
+    assert not doomed(stays, rule, NOW).delete
     if len({b.taken for b in sets}) == len(sets):
         shuffled = random.sample(sets, len(sets))
-        assert {r.backup.key for r in doomed(shuffled, rule, NOW, "prod").delete} == {b.key for b in gone}
+        assert {r.backup.key for r in doomed(shuffled, rule, NOW).delete} == {b.key for b in gone}

@@ -166,11 +166,11 @@ def test_what_others_put_on_a_host_stays(world: World) -> None:
 
 
 def test_those_from_before_a_restore_stay_and_are_named(world: World, tmp_path: Path) -> None:
-    """The cluster has another ID since; what was taken before is as of another cluster, for every rule."""
+    """The cluster has another ID since; what was taken before stays, under every rule."""
     world.before = {STAMPS[4], STAMPS[3]}
     ending, sentence, asked = thin(world, tmp_path, UserAnswer(Choice.GO))
     assert ending is Ending.DONE
-    stay = f"2 backups stay as of another cluster, or from before a restore: {STAMPS[3]} and {STAMPS[4]}."
+    stay = f"2 backups from before a restore stay: {STAMPS[3]} and {STAMPS[4]}."
     for where in ("Here", "On masternode2", "On share"):
         assert f"{where} {stay}" in asked
     assert "remove them by hand" in asked
@@ -192,11 +192,11 @@ def test_one_alone_and_many_of_another_cluster(world: World) -> None:
 
     assert said() == ""
     world.before = {STAMPS[4]}
-    assert f"On share 1 backup stays as of another cluster, or from before a restore: {STAMPS[4]}." in said()
+    assert f"On share 1 backup from before a restore stays: {STAMPS[4]}." in said()
     more = [f"2026-08-{day:02}_020000" for day in (9, 8, 7)]
     world.fill(more)
     world.before = {*STAMPS, *more}
-    assert "On share 8 backups stay" in said() and f"{STAMPS[4]} and 3 older." in said()
+    assert "On share 8 backups from before a restore stay" in said() and f"{STAMPS[4]} and 3 older." in said()
 
 
 def test_while_the_clusters_own_id_is_not_known_nobody_is_called_a_stranger(
@@ -204,7 +204,8 @@ def test_while_the_clusters_own_id_is_not_known_nobody_is_called_a_stranger(
 ) -> None:
     unknown = replace(world.view(), members=Reading(None))
     monkeypatch.setattr(world, "view", lambda: unknown)
-    assert "Here 5 backups stay" in strangers(rulings(unknown, world.backup_locations, NOW))
+    assert strangers(rulings(unknown, world.backup_locations, NOW)) == ""
+    assert removable_backups(unknown, world.backup_locations, NOW) == ()
     ending, sentence, _ = thin(world, tmp_path)
     assert ending is Ending.DONE and sentence.endswith("No backup had to be removed.")
 

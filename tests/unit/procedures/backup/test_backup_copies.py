@@ -180,10 +180,10 @@ def view() -> ClusterView:
 @pytest.fixture
 def ground(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Ground:
     # The recorded snapshot is not of the fake cluster; whose it is has tests of its own.
-    from etcdtui.model.backups.verification import Identity
+    from etcdtui.model.backups.origin import Identity, Origin
     from etcdtui.procedures.backup import download
 
-    monkeypatch.setattr(download, "same_cluster", lambda *_: Identity(True, "not asked"))
+    monkeypatch.setattr(download, "identify", lambda *_: Identity(Origin.THIS, "not asked"))
     return Ground(tmp_path)
 
 
@@ -523,10 +523,10 @@ def test_a_file_that_changed_here_after_it_came_is_not_proven(ground: Ground) ->
 def test_whose_it_is_cannot_be_told_then_that_is_minded_and_recorded(
     ground: Ground, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    from etcdtui.model.backups.verification import Identity
+    from etcdtui.model.backups.origin import Identity, Origin
     from etcdtui.procedures.backup import download
 
-    monkeypatch.setattr(download, "same_cluster", lambda *_: Identity(None, "Nobody can tell."))
+    monkeypatch.setattr(download, "identify", lambda *_: Identity(Origin.UNKNOWN, "Nobody can tell."))
     finished, human = ground.take()
     assert finished.ending is Ending.DONE
     said = [event.sentence for event in human.events if isinstance(event, StepChanged)]
@@ -538,10 +538,10 @@ def test_whose_it_is_cannot_be_told_then_that_is_minded_and_recorded(
 def test_one_of_the_former_installation_is_brought_and_its_manifest_says_so(
     ground: Ground, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    from etcdtui.model.backups import verification as proof
+    from etcdtui.model.backups import origin
     from etcdtui.procedures.backup import download
 
-    monkeypatch.setattr(download, "same_cluster", proof.same_cluster)
+    monkeypatch.setattr(download, "identify", origin.identify)
     ground.snapshot = OPENSHIFT
     ground.write()
     facts = ground.world.shown.api.value

@@ -1,0 +1,87 @@
+"""Which cluster a backup was taken from, and what that means for its removal."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import product
+
+import pytest
+
+from etcdtui.model.backups.host_files import BackupSet
+from etcdtui.model.backups.locations import HERE, BackupCopy
+from etcdtui.model.backups.manifest import File, Manifest
+from etcdtui.model.backups.origin import Origin, RunningCluster, identify
+from etcdtui.model.backups.verification import IDENTITY, Check, Outcome, SnapshotFacts
+from etcdtui.model.cluster_version import ClusterVersion
+from etcdtui.model.members import Member
+from etcdtui.procedures.backup.prune_steps import _origin
+from tests.shelved import TAKEN
+
+THEN = Member(1, "m1", ("https://10.0.0.1:2380",), ("https://10.0.0.1:2379",))
+RESTORED = replace(THEN, id=7)
+MOVED = Member(7, "m1", ("https://10.0.0.9:2380",))
+SILENT = Member(1, "", client_urls=THEN.client_urls, listed=False)  # its number is no ID
+SILENT_ELSEWHERE = replace(SILENT, client_urls=("https://10.0.0.9:2379",))
+FACTS = SnapshotFacts(1, 1, 1, 4096, members=(THEN,), removed=(3,), openshift=ClusterVersion("a"))
+MANIFEST = Manifest(
+    "1", TAKEN, TAKEN, File("s", 1, ""), None, "prod", (THEN,), 1, 1, 1, 1, (), "c1", openshift_id="a"
+)
+UNCONFIRMED = replace(MANIFEST, checks=(Check(IDENTITY, Outcome.FAILED, ""),))
+
+
+@pytest.mark.parametrize(
+    ("members", "origin"),
+    [
+        ((THEN,), Origin.THIS),
+        ((THEN, Member(2, "m2")), Origin.THIS),
+        ((Member(3, "removed since"),), Origin.THIS),
+        ((SILENT,), Origin.THIS),
+        ((RESTORED,), Origin.BEFORE_RESTORE),
+        ((MOVED,), Origin.OTHER),
+        ((Member(2, "m2"),), Origin.OTHER),
+        ((SILENT_ELSEWHERE,), Origin.UNKNOWN),
+        ((), Origin.UNKNOWN),
+    ],
+)
+def test_a_snapshot_is_identified_by_its_members(members: tuple[Member, ...], origin: Origin) -> None:
+    assert identify(FACTS, RunningCluster("prod", members)).origin is origin
+    assert identify(FACTS, RunningCluster("prod", members, ClusterVersion("b"))).origin is Origin.OTHER
+
+
+@pytest.mark.parametrize(
+    ("manifest", "cluster", "origin"),
+    [
+        (MANIFEST, RunningCluster("prod", (THEN,), etcd_id="c1"), Origin.THIS),
+        (MANIFEST, RunningCluster("prod", (THEN,), etcd_id="c2"), Origin.BEFORE_RESTORE),
+        (MANIFEST, RunningCluster("prod", (RESTORED,), etcd_id="c2"), Origin.BEFORE_RESTORE),
+        (MANIFEST, RunningCluster("prod", (RESTORED,), etcd_id="c1"), Origin.THIS),  # replaced in place
+        (MANIFEST, RunningCluster("prod", (MOVED,), etcd_id="c1"), Origin.THIS),  # replaced by new machines
+        (UNCONFIRMED, RunningCluster("prod", (MOVED,), etcd_id="c1"), Origin.UNKNOWN),
+        (MANIFEST, RunningCluster("prod", (MOVED,), etcd_id="c2"), Origin.UNKNOWN),
+        (MANIFEST, RunningCluster("test", (MOVED,), etcd_id="c2"), Origin.OTHER),
+        (MANIFEST, RunningCluster("prod", (THEN,), ClusterVersion("b"), "c1"), Origin.OTHER),
+        (MANIFEST, RunningCluster("prod"), Origin.THIS),
+        (UNCONFIRMED, RunningCluster("prod"), Origin.UNKNOWN),
+        (replace(MANIFEST, cluster=""), RunningCluster("prod", (THEN,)), Origin.UNKNOWN),
+        (None, RunningCluster("prod", (THEN,)), Origin.UNKNOWN),
+    ],
+)
+def test_a_manifest_adds_the_name_and_etcds_id(
+    manifest: Manifest | None, cluster: RunningCluster, origin: Origin
+) -> None:
+    assert identify(manifest, cluster).origin is origin
+
+
+def test_a_backup_from_before_a_restore_may_be_restored() -> None:
+    found = identify(MANIFEST, RunningCluster("prod", (RESTORED,), etcd_id="c2"))
+    assert found.foreign is False and found.check.ok
+
+
+def test_retention_counts_a_backup_only_with_the_same_known_etcd_id() -> None:
+    members = ((), (THEN,), (RESTORED,), (MOVED,), (SILENT,))
+    counted = set()
+    for then, now, name, live in product(("", "c1"), ("", "c1", "c2"), ("prod", "test"), members):
+        copy = BackupCopy(HERE, BackupSet("", "", "", ()), replace(MANIFEST, cluster_id=then))
+        if _origin(copy, RunningCluster(name, live, etcd_id=now)) is Origin.THIS:
+            counted.add((then, now))
+    assert counted == {("c1", "c1")}
