@@ -56,7 +56,8 @@ def sum_up(results: Sequence[Verified]) -> str:
         ("Intact, but of ANOTHER cluster", [each for each in results if each.foreign]),
     ):
         if some:
-            return clean(f"{title}: {len(some)} of {total}. {some[0].path}: {some[0].verdict}", 4000)
+            where = some[0].path.parent if some[0].checks else some[0].path
+            return clean(f"{title}: {len(some)} of {total}; in {where}: {some[0].verdict}", 4000)
     return f"Good: {total}, every check passed."
 
 

@@ -94,7 +94,7 @@ def test_the_last_line_of_verify_is_the_verdict_on_all_files(tmp_path: Path, cap
     fill(tmp_path / "a", {**PAIR, SNAPSHOT: GOOD[:-32]})
     assert cli.main(["verify", str(tmp_path)]) == 1
     last = capsys.readouterr().out.splitlines()[-1]
-    assert last.startswith("NOT good: 1 of 4 files") and str(tmp_path / "a" / SNAPSHOT) in last
+    assert last.startswith("NOT good: 1 of 4 files") and f"{tmp_path / 'a'}: {SNAPSHOT}" in last
 
 
 @pytest.mark.parametrize("name", ["night.tar.gz", "night.tgz", "night.tar"])
