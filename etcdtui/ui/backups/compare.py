@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import ClassVar
 
 from textual import on
@@ -15,10 +15,9 @@ from etcdtui.model.backups.diff import Difference, Differences, Group, What, fil
 from etcdtui.procedures.backup.inspect import ReadProgress
 from etcdtui.text import clean, grouped
 from etcdtui.ui import bindings as keys
+from etcdtui.ui.backups.reading_page import BackgroundTask, ReadingPage
 from etcdtui.ui.messages import FindWanted
-from etcdtui.ui.page import Page
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, muted, wrap
-from etcdtui.ui.widgets.background_task import EVERY, BackgroundTask
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.table import Column, Table
@@ -73,10 +72,9 @@ class ObjectTable(Table[Difference]):
         return row.change.key
 
 
-class CompareScreen(Page):
+class CompareScreen(ReadingPage):
     """Starts the comparison when opened. Enter opens a group, and searches for an object in all backups."""
 
-    CSS_PATH = "../styles/backup.tcss"
     AUTO_FOCUS = "#groups"
     BINDINGS: ClassVar[list[BindingType]] = [
         keys.FILTER,
@@ -95,14 +93,12 @@ class CompareScreen(Page):
         self._title: Line = (("Compare  ", Role.STRONG), (f"{before} → {after}", Role.PLAIN))
         self._call = call
         self._work: BackgroundTask[Differences] | None = None
-        self._found: Sequence[Difference] = ()
         self._group: Group | None = None
         self.said = Bar(classes="said", most=6)
         self.groups, self.objects = GroupTable(), ObjectTable()
         self.filter_input = Input(
             compact=True, placeholder="filter by a part of the key: enter keeps it, esc clears it"
         )
-        self.progress = Bar(classes="progress")
 
     def parts(self) -> ComposeResult:
         return self.said, self.groups, self.objects, self.filter_input, self.progress
@@ -110,20 +106,11 @@ class CompareScreen(Page):
     def on_mount(self) -> None:
         self.filter_input.display = self.objects.display = False
         self.title_bar.set_line(self._title)
-        self._work = BackgroundTask(self.app, self._call, self._ended, name="compare")
-        self.set_interval(EVERY, self._tell_progress)
-        self._show()
-
-    def on_unmount(self) -> None:
-        self.action_stop()
+        self._work = self.read(self._call, "compare")
+        self.show()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        running = self._work is not None and self._work.running
-        return {"stop": running, "filter": not running}.get(action, True)
-
-    def action_stop(self) -> None:
-        if self._work is not None:
-            self._work.stop()
+        return not self.reading if action == "filter" else super().check_action(action, parameters)
 
     def action_filter(self) -> None:
         self.filter_input.display = True
@@ -148,7 +135,7 @@ class CompareScreen(Page):
 
     @on(Input.Changed)
     def _typed(self, event: Input.Changed) -> None:
-        self._show()
+        self.show()
 
     @on(Input.Submitted)
     def _kept(self, event: Input.Submitted) -> None:
@@ -162,7 +149,7 @@ class CompareScreen(Page):
     @on(Table.Chosen)
     def _chosen(self, event: Table.Chosen) -> None:
         event.stop()
-        if event.table is self.groups:
+        if self._group is None:
             self._enter(self.groups.current)
         elif self.objects.current is not None:
             self.app.post_message(FindWanted(self.objects.current.change.key))
@@ -174,23 +161,14 @@ class CompareScreen(Page):
     def _enter(self, group: Group | None) -> None:
         self._group = group
         self.groups.display, self.objects.display = group is None, group is not None
-        self._show()
+        self.show()
         if not self.filter_input.display:
             self.set_focus(self._table)
 
-    def _ended(self) -> None:
-        if self.is_running:
-            self._found = self._work.result.found if self._work and self._work.result else ()
-            self._show()
-            self._tell_progress()
-            self.refresh_bindings()
-
-    def _tell_progress(self) -> None:
-        self.progress.set_line(self._work.line() if self._work else ())
-
-    def _show(self) -> None:
-        found = filtered(self._found, self.filter_input.value)
-        self.groups.empty = "" if self._work and self._work.result is None else self._nothing()
+    def show(self) -> None:
+        result = self._work.result if self._work else None
+        found = filtered(result.found if result else (), self.filter_input.value)
+        self.groups.empty = "" if result is None else self._nothing()
         self.groups.set_rows(groups(found))
         if self._group is not None:
             self.objects.empty = self._nothing()

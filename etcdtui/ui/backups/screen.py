@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar, TypeVar
+from typing import TYPE_CHECKING, ClassVar
 
 from textual.app import ComposeResult
 from textual.binding import BindingType
@@ -14,7 +13,6 @@ from etcdtui.model.backups.contents import Summary
 from etcdtui.model.backups.locations import Backup, BackupCopy
 from etcdtui.model.cluster.backup_inventory import download_source
 from etcdtui.procedures.backup.inspect import (
-    ReadProgress,
     Reverification,
     contents,
     copy_here,
@@ -23,25 +21,21 @@ from etcdtui.procedures.backup.inspect import (
 )
 from etcdtui.ui import bindings as keys
 from etcdtui.ui.backups import details as backup_text
+from etcdtui.ui.backups.reading_page import BackgroundTask, ReadingPage
 from etcdtui.ui.backups.symbols import found_again
 from etcdtui.ui.messages import CompareWanted, FindWanted
 from etcdtui.ui.page import TextPage
 from etcdtui.ui.rendering.document_rows import heading
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted
 from etcdtui.ui.screen_state import ScreenState
-from etcdtui.ui.widgets.background_task import EVERY, BackgroundTask
-from etcdtui.ui.widgets.bar import Bar
 
 if TYPE_CHECKING:
     from etcdtui.procedures.backup.rehearsal import Rehearsed
 
-T = TypeVar("T")
 
-
-class BackupScreen(TextPage):
+class BackupScreen(ReadingPage, TextPage):
     """Follows the backup through every update. If it disappears, the last state stays, and says so."""
 
-    CSS_PATH = "../styles/backup.tcss"
     BINDINGS: ClassVar[list[BindingType]] = [
         *keys.BACKUP,
         keys.STOP,
@@ -59,19 +53,13 @@ class BackupScreen(TextPage):
         self._contents: BackgroundTask[Summary] | None = None
         self._again: BackgroundTask[Reverification] | None = None
         self._rehearsed: BackgroundTask[Rehearsed] | None = None
-        self.progress = Bar(classes="progress", most=2)
 
     def parts(self) -> ComposeResult:
         return self.body, self.progress
 
     def on_mount(self) -> None:
-        self.progress.set_line(())
-        self.set_interval(EVERY, self._tell_progress)
         self._look_inside()
-        self._show()
-
-    def on_unmount(self) -> None:
-        self.action_stop()
+        self.show()
 
     def show_state(self, state: ScreenState) -> None:
         now = found_again(self.backup, state.view.known_backups)
@@ -79,22 +67,19 @@ class BackupScreen(TextPage):
         if now is not None or self._listed:
             self._listed = now is not None
         self._look_inside()
-        self._show()
+        self.show()
 
     def _look_inside(self) -> None:
         """Read the contents once a local copy exists, which may have arrived a moment ago."""
         if self._contents is None and copy_here(self.backup) is not None:
-            self._contents = self._work(partial(contents, self.backup), "contents")
-            self.refresh_bindings()
+            self._contents = self.read(partial(contents, self.backup), "contents")
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        if action == "stop":
-            return any(work.running for work in self._works)
         if action == "rehearse":
             return copy_here(self.backup) is not None
         if action == "bring":
             return self._to_bring() is not None
-        return True
+        return super().check_action(action, parameters)
 
     async def action_bring(self) -> None:
         copy = self._to_bring()
@@ -113,14 +98,14 @@ class BackupScreen(TextPage):
             words = "The backup is not on this machine: it cannot be verified here."
             self.app.tell(NotAllowed(words, "Download it first."))
         elif self._again is None or not self._again.running:
-            self._again = self._work(partial(prove_again, self.backup, view=self._state.view), "proof")
-            self._show()
+            self._again = self.read(partial(prove_again, self.backup, view=self._state.view), "proof")
+            self.show()
             self.body.scroll_home(animate=False)
 
     def action_rehearse(self) -> None:
         if self._rehearsed is None or not self._rehearsed.running:
-            self._rehearsed = self._work(partial(rehearse_here, self.backup), "rehearsal", "rehearsing:")
-            self._show()
+            self._rehearsed = self.read(partial(rehearse_here, self.backup), "rehearsal", "rehearsing:")
+            self.show()
             self.body.scroll_home(animate=False)
 
     def action_compare(self) -> None:
@@ -129,32 +114,7 @@ class BackupScreen(TextPage):
     def action_find(self) -> None:
         self.app.post_message(FindWanted())
 
-    def action_stop(self) -> None:
-        for work in self._works:
-            work.stop()
-
-    @property
-    def _works(
-        self,
-    ) -> list[BackgroundTask[Summary] | BackgroundTask[Reverification] | BackgroundTask[Rehearsed]]:
-        works = (self._contents, self._again, self._rehearsed)
-        return [work for work in works if work is not None]
-
-    def _work(
-        self, call: Callable[[ReadProgress], T], name: str, doing: str = "reading"
-    ) -> BackgroundTask[T]:
-        return BackgroundTask(self.app, call, self._ended, name=name, doing=doing)
-
-    def _ended(self) -> None:
-        if self.is_running:
-            self._show()
-            self._tell_progress()
-            self.refresh_bindings()
-
-    def _tell_progress(self) -> None:
-        self.progress.set_builder(lambda width: [work.line() for work in self._works if work.running])
-
-    def _show(self) -> None:
+    def show(self) -> None:
         view = self._state.view
         gone: Line = (("  no longer listed", Role.WARN),) if self._listed is False else ()
         self.title_bar.set_line((*backup_text.title(view, self.backup), *gone, *self._state.badge))

@@ -16,10 +16,9 @@ from etcdtui.model.backups.locations import Backup
 from etcdtui.procedures.backup.inspect import ReadProgress, SearchResult, copy_here, search
 from etcdtui.text import clean, counted, grouped
 from etcdtui.ui import bindings as keys
+from etcdtui.ui.backups.reading_page import BackgroundTask, ReadingPage
 from etcdtui.ui.backups.symbols import key_of, when
-from etcdtui.ui.page import Page
-from etcdtui.ui.rendering.styled_text import Line, Role, Span, muted, plain, wrap
-from etcdtui.ui.widgets.background_task import EVERY, BackgroundTask
+from etcdtui.ui.rendering.styled_text import Line, Role, Span, muted, plain
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.table import Column, Table
@@ -52,10 +51,9 @@ class FoundTable(Table[Row]):
         return f"{key_of(row.backup)}\0{row.number}"
 
 
-class SearchScreen(Page):
+class SearchScreen(ReadingPage):
     """Searches at once if opened with words, and whenever words are entered."""
 
-    CSS_PATH = "../styles/backup.tcss"
     BINDINGS: ClassVar[list[BindingType]] = [
         keys.CHANGE,
         keys.STOP,
@@ -75,52 +73,32 @@ class SearchScreen(Page):
         self.said = Bar(classes="said", most=4)
         self.asked = Input(self._words, compact=True, placeholder="deployment prod/web")
         self.table = FoundTable()
-        self.progress = Bar(classes="progress")
 
     def parts(self) -> ComposeResult:
         return self.asked, self.said, self.table, self.progress
 
     def on_mount(self) -> None:
-        self.progress.set_line(())
         self.title_bar.set_line((("Find an object in the backups", Role.STRONG),))
-        self.set_interval(EVERY, self._tick)
         if self._words:
             self._search()
         else:
-            self._ask()
-
-    def on_unmount(self) -> None:
-        self.action_stop()
-
-    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        return self._looking if action == "stop" else True
-
-    @property
-    def _looking(self) -> bool:
-        return self._work is not None and self._work.running
-
-    def action_stop(self) -> None:
-        if self._work is not None:
-            self._work.stop()
-
-    def action_change(self) -> None:
-        self._ask()
+            self.action_change()
 
     def action_copy(self) -> None:
         row = self.table.current
         copy_text(self, row.words if row else "")
 
-    def _ask(self) -> None:
+    def action_change(self) -> None:
         self.asked.display = True
         self.set_focus(self.asked)
-        self.said.set_builder(lambda width: wrap(muted(HOW), width))
+        self.said.set_lines([muted(HOW)], indent=0)
 
     @on(Input.Submitted)
     def _entered(self, event: Input.Submitted) -> None:
         event.stop()
         words = " ".join(event.value.split())
         if not words.startswith("/") and " " not in words:
-            self.said.set_builder(lambda width: wrap((("✗ ", Role.BAD), (f"{HOW}.", Role.PLAIN)), width, 2))
+            self.said.set_line((("✗ ", Role.BAD), (f"{HOW}.", Role.PLAIN)))
             return
         self._words = words
         self._search()
@@ -128,30 +106,23 @@ class SearchScreen(Page):
     def _search(self) -> None:
         self.action_stop()
         self._told = {}
-        self._work = BackgroundTask(
-            self.app, partial(self._look, self._words, self._told), self._ended, name="search"
-        )
+        self._work = self.read(partial(self._look, self._words, self._told), "search")
         self.set_focus(self.table)
-        self._show()
-        self.refresh_bindings()
+        self.show_progress()
 
     def _look(self, words: str, told: dict[str, SearchResult], look: ReadProgress) -> None:
         """Runs in the search thread and stores each result for the screen."""
         search(self._here, words, look, lambda found: told.update({key_of(found.backup): found}))
 
-    def _ended(self) -> None:
-        if self.is_running:
-            self._show()
-            self.refresh_bindings()
-
-    def _tick(self) -> None:
-        if self._looking:
-            self._show()
-
-    def _show(self) -> None:
+    def show_progress(self) -> None:
+        """Of the last search alone, with its results so far."""
         self.progress.set_line(self._work.line() if self._work else ())
+        if self.reading:
+            self.show()
+
+    def show(self) -> None:
         self.table.set_rows([row for backup in self._backups for row in self._rows(backup)])
-        self.said.set_builder(self._summary)
+        self.said.set_lines(self._summary())
 
     def _rows(self, backup: Backup) -> list[Row]:
         result = self._told.get(key_of(backup))
@@ -169,7 +140,7 @@ class SearchScreen(Page):
             for number, entry in enumerate(result.entries)
         ]
 
-    def _summary(self, width: int) -> list[Line]:
+    def _summary(self) -> list[Line]:
         told = list(self._told.values())
         inside = sum(1 for found in told if found.entries)
         away = len(self._backups) - len(self._here)
@@ -177,7 +148,7 @@ class SearchScreen(Page):
         lines: list[Line] = [plain(words + (f"; {away} not on this machine, not searched." if away else "."))]
         if self._work is not None and not self._work.running:
             lines += [p.line for p in self._work.trouble()]
-        return [part for line in lines for part in wrap(line, width, 2)]
+        return lines
 
 
 def _revision(row: Row) -> Span:

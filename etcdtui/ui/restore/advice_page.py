@@ -15,11 +15,11 @@ from etcdtui.procedures.restore.survey_data import SurveyProgress
 from etcdtui.procedures.restore.text import advice_lines
 from etcdtui.ui import bindings as keys
 from etcdtui.ui.background import in_background
+from etcdtui.ui.backups.reading_page import EVERY
 from etcdtui.ui.messages import MemberChosen
 from etcdtui.ui.procedure import requests
 from etcdtui.ui.restore.base_page import Found, RestorePage
 from etcdtui.ui.restore.text import advice, copied, looking
-from etcdtui.ui.widgets.background_task import EVERY
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.text_view import Lines
 

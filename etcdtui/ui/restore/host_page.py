@@ -18,7 +18,7 @@ from etcdtui.ui import bindings as keys
 from etcdtui.ui.background import in_background
 from etcdtui.ui.backups.symbols import when
 from etcdtui.ui.procedure import requests
-from etcdtui.ui.rendering.styled_text import Role, plain, wrap
+from etcdtui.ui.rendering.styled_text import Role, plain
 from etcdtui.ui.restore.base_page import Found, RestorePage
 from etcdtui.ui.restore.text import copied, host_paragraphs
 from etcdtui.ui.widgets.clipboard import copy_text
@@ -55,7 +55,7 @@ class RestoreHostScreen(RestorePage):
     @on(Listing.Moved)
     def _explain(self) -> None:
         words = f"{when(self.chosen.backup)} is restored on one host; the others join it afterwards."
-        self.said.set_builder(lambda width: wrap(plain(words), width))
+        self.said.set_lines([plain(words)], indent=0)
 
     @on(Listing.Chosen)
     def _chosen(self, event: Listing.Chosen) -> None:
@@ -88,7 +88,7 @@ class RestoreHostScreen(RestorePage):
 
         def written(path: Path) -> None:
             words = f"Written to {clean(str(path), 1000)}; only you can read it."
-            self.said.set_builder(lambda width: wrap((("✓ ", Role.GOOD), (words, Role.PLAIN)), width, 2))
+            self.said.set_line((("✓ ", Role.GOOD), (words, Role.PLAIN)))
 
         in_background(self.app, write, written, self.refuse, name="restore-export")
 

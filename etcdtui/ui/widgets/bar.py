@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from textual import events
@@ -39,7 +39,10 @@ class Bar(Widget):
 
     def set_line(self, line: Line) -> None:
         """Wrapped if it is too long; an empty one hides the bar."""
-        self.set_builder(lambda width: wrap(line, width, 2) if line else [])
+        self.set_lines([line] if line else [])
+
+    def set_lines(self, lines: Sequence[Line], indent: int = 2) -> None:
+        self.set_builder(lambda width: [part for line in lines for part in wrap(line, width, indent)])
 
     def on_resize(self, event: events.Resize) -> None:
         self._build()

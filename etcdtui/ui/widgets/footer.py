@@ -35,7 +35,8 @@ class Key:
 class KeyLine(Widget, can_focus=False):
     """Shows as many keys as fit, the most needed ones first. A click on one presses it.
 
-    Textual's footer has a widget for each key: they took a third of the time in which a page opens.
+    Textual's footer scrolls the last keys out of sight, and builds a widget for each key at every change of
+    the focus: with it, a page takes more than twice as long to open.
     """
 
     ALLOW_SELECT = False

@@ -14,12 +14,11 @@ from rich.cells import cell_len
 from textual import events
 from textual.binding import Binding, BindingType
 from textual.geometry import Size
-from textual.message import Message
-from textual.scroll_view import ScrollView
 from textual.strip import Strip
 
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit, muted, palette_of, to_strip
 from etcdtui.ui.textual_private import refresh_scrollbars
+from etcdtui.ui.widgets.cursor_view import CursorView
 
 T = TypeVar("T")
 Foot = Callable[[int, int], list[Line]]
@@ -45,7 +44,7 @@ class Column(Generic[T]):
     comfort: int = 0  # width to shrink to before non-OPTIONAL columns are dropped
 
 
-class Table(ScrollView, Generic[T], can_focus=True):
+class Table(CursorView, Generic[T]):
     """Rows of ``T``. Subclasses define the columns and the row key."""
 
     ALLOW_SELECT = False
@@ -53,29 +52,12 @@ class Table(ScrollView, Generic[T], can_focus=True):
     Table { height: 1fr; overflow-x: hidden; overflow-y: auto; scrollbar-size-vertical: 1; }
     """
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("up,k", "step(-1)", "Up", show=False),
-        Binding("down,j", "step(1)", "Down", show=False),
         Binding("pageup", "page(-1)", "Page up", show=False),
         Binding("pagedown", "page(1)", "Page down", show=False),
-        Binding("home,g", "step(-1000000)", "Top", show=False),
-        Binding("end,G", "step(1000000)", "Bottom", show=False),
-        Binding("enter", "choose", "Details", show=True),
         Binding("greater_than_sign,s", "sort_by(1)", "Sort by the next column", show=False),
         Binding("less_than_sign", "sort_by(-1)", "Sort by the column before", show=False),
         Binding("S", "turn_order", "Turn the order", show=False),
     ]
-
-    @dataclass
-    class Chosen(Message):
-        table: Table[Any]
-        key: str
-
-    @dataclass
-    class Moved(Message):
-        """The user moved the cursor."""
-
-        table: Table[Any]
-        key: str
 
     def __init__(self, columns: Sequence[Column[T]], *, empty: str = "", **named: Any) -> None:
         super().__init__(**named)
@@ -83,13 +65,11 @@ class Table(ScrollView, Generic[T], can_focus=True):
         self._empty = empty
         self._all: Sequence[T] = ()
         self._shown: list[T] = []
-        self._keys: list[str] = []
         self._cells: dict[str, tuple[Span, ...]] = {}
         self._layout: list[tuple[int, int]] = []  # (column, width)
         self._sorted: int | None = None  # column; None: the given order
         self._turned = False
         self._filter = ""
-        self.cursor_key: str | None = None
         self._foot_of: Foot | None = None
         self._foot: list[Line] = []
 
@@ -123,20 +103,8 @@ class Table(ScrollView, Generic[T], can_focus=True):
         return len(self._shown), len(self._all)
 
     @property
-    def keys(self) -> list[str]:
-        """Keys of the visible rows, in order."""
-        return list(self._keys)
-
-    @property
     def filter(self) -> str:
         return self._filter
-
-    @property
-    def cursor(self) -> int:
-        try:
-            return self._keys.index(self.cursor_key or "")
-        except ValueError:
-            return 0 if self._keys else -1
 
     @property
     def current(self) -> T | None:
@@ -157,13 +125,13 @@ class Table(ScrollView, Generic[T], can_focus=True):
         """Replace the rows, in the given order. Repaints only changed ones."""
         if rows is self._all:
             return
-        before, place = (self._keys, dict(self._cells)), self.cursor
+        before, place = (self.keys, dict(self._cells)), self.cursor
         self._all = rows
         self._cells = {}
         self._arrange(place)
-        if before[0] == self._keys and len(self._keys) <= MEASURED:
+        if before[0] == self.keys and len(self.keys) <= MEASURED:
             changed = [
-                n for n, row in enumerate(self._shown) if self._row_cells(row) != before[1].get(self._keys[n])
+                n for n, row in enumerate(self._shown) if self._row_cells(row) != before[1].get(self.keys[n])
             ]
             if self._measure():
                 self.refresh()
@@ -183,13 +151,13 @@ class Table(ScrollView, Generic[T], can_focus=True):
         self._foot_of = build
         if self._lay_foot():
             self._resized()
-            self.call_after_refresh(lambda: self._reveal(self.cursor))  # there may be less room for rows
+            self.call_after_refresh(self.reveal)  # there may be less room for rows
 
     def _lay_foot(self) -> bool:
         """Returns True if it changed. At least two rows stay visible."""
         # A scrollbar appears without an event, so a cell is reserved for it.
         width = self.scrollable_content_region.width - (not self.show_vertical_scrollbar)
-        rows = min(len(self._keys), 2)
+        rows = min(len(self.keys), 2)
         most = max(1, self.size.height - 1 - rows)
         lines = self._foot_of(width, most) if self._foot_of is not None and width > 0 else []
         changed, self._foot = lines != self._foot, lines
@@ -205,22 +173,13 @@ class Table(ScrollView, Generic[T], can_focus=True):
         self._arrange(0)
         self._resized()
 
-    def action_step(self, by: int) -> None:
-        if self._keys:
-            before = self.cursor
-            after = max(0, min(len(self._keys) - 1, before + by))
-            self.cursor_key = self._keys[after]
-            self._reveal(after)
-            for number in {before, after}:
-                self.refresh_line(number + 1)
-            self.post_message(self.Moved(self, self.cursor_key))
+    def show_move(self, before: int) -> None:
+        self.reveal()
+        for number in {before, self.cursor}:
+            self.refresh_line(number + 1)
 
     def action_page(self, by: int) -> None:
         self.action_step(by * max(1, self._room - 1))
-
-    def action_choose(self) -> None:
-        if self._keys:
-            self.post_message(self.Chosen(self, self._keys[self.cursor]))
 
     def action_sort_by(self, by: int) -> None:
         places = [None, *(n for n, c in enumerate(self._columns) if c.order)]
@@ -239,11 +198,8 @@ class Table(ScrollView, Generic[T], can_focus=True):
         number = line + self.scroll_offset.y - 1
         if not 0 < line <= self._room:
             return  # the header, or the lines below the rows
-        if 0 <= number < len(self._keys):
-            if number == self.cursor:
-                self.action_choose()
-            else:
-                self.action_step(number - self.cursor)
+        if 0 <= number < len(self.keys):
+            self.click_on(number)
 
     def on_resize(self, event: events.Resize) -> None:
         if self._lay_foot():
@@ -251,13 +207,7 @@ class Table(ScrollView, Generic[T], can_focus=True):
         elif self._measure():
             self.refresh()
         if self._foot:
-            self.call_after_refresh(lambda: self._reveal(self.cursor))
-
-    def on_focus(self) -> None:
-        self.refresh()
-
-    def on_blur(self) -> None:
-        self.refresh()
+            self.call_after_refresh(self.reveal)
 
     def notify_style_update(self) -> None:
         super().notify_style_update()
@@ -283,15 +233,13 @@ class Table(ScrollView, Generic[T], can_focus=True):
         if self._turned:
             rows.reverse()
         self._shown = rows
-        self._keys = [self.row_key(row) for row in rows]
-        if self._keys and self.cursor_key not in self._keys:
-            self.cursor_key = self._keys[min(max(place, 0), len(self._keys) - 1)]
+        self.set_keys([self.row_key(row) for row in rows], place)
 
     def _resized(self) -> None:
         self.virtual_size = Size(self.size.width, len(self._shown) + 1 + len(self._foot))
         refresh_scrollbars(self)
         self._measure()
-        self._reveal(self.cursor)
+        self.reveal()
         self.refresh()
 
     def _measure(self) -> bool:
@@ -328,8 +276,8 @@ class Table(ScrollView, Generic[T], can_focus=True):
     def _needed(self, kept: list[int], widths: list[int]) -> int:
         return self.lead_in + sum(widths[n] for n in kept) + GAP * (len(kept) - 1)
 
-    def _reveal(self, number: int) -> None:
-        rows, top = self._room, self.scroll_offset.y
+    def reveal(self) -> None:
+        number, rows, top = self.cursor, self._room, self.scroll_offset.y
         if rows > 0 and number >= 0:
             if number < top:
                 self.scroll_to(y=number, animate=False)
@@ -353,7 +301,7 @@ class Table(ScrollView, Generic[T], can_focus=True):
             return Strip.blank(width, base)
         here = number == self.cursor
         if here:
-            base += styles.cursor if self.has_focus else styles.cursor_away
+            base = self.cursor_style
         return to_strip(self._line(self._shown[number], here), width, styles, base)
 
     def _head(self) -> Line:

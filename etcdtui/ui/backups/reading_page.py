@@ -1,17 +1,19 @@
-"""A long background task of a screen, with progress, result and cancellation."""
+"""Pages that read backups in the background, with progress, result and cancellation."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 from etcdtui.errors import Cancelled, EtcdTuiError
 from etcdtui.procedures.backup.inspect import ReadProgress
 from etcdtui.text import age, clean
 from etcdtui.ui.background import in_background
 from etcdtui.ui.base import BaseApp
+from etcdtui.ui.page import Page
 from etcdtui.ui.rendering.document_rows import failure
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role
+from etcdtui.ui.widgets.bar import Bar
 
 T = TypeVar("T")
 EVERY = 0.25  # seconds between updates of the progress
@@ -78,3 +80,51 @@ class BackgroundTask(Generic[T]):
     def _ended(self) -> None:
         self.running = False
         self._moved()
+
+
+class ReadingPage(Page):
+    """Shows the progress of its tasks; x, or leaving, stops them. Subclasses place ``progress``."""
+
+    CSS_PATH = "../styles/backup.tcss"
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.progress = Bar(classes="progress")
+        self._works: list[BackgroundTask[Any]] = []
+
+    def show(self) -> None:
+        """Show what has been read."""
+        raise NotImplementedError
+
+    def read(self, call: Callable[[ReadProgress], T], name: str, doing: str = "reading") -> BackgroundTask[T]:
+        work = BackgroundTask(self.app, call, self._changed, name=name, doing=doing)
+        self._works = [*(other for other in self._works if other.running), work]
+        self.refresh_bindings()
+        return work
+
+    @property
+    def reading(self) -> bool:
+        return any(work.running for work in self._works)
+
+    def on_mount(self) -> None:
+        self.set_interval(EVERY, self.show_progress)
+        self.show_progress()
+
+    def on_unmount(self) -> None:
+        self.action_stop()
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        return action != "stop" or self.reading
+
+    def action_stop(self) -> None:
+        for work in self._works:
+            work.stop()
+
+    def show_progress(self) -> None:
+        self.progress.set_lines([work.line() for work in self._works if work.running])
+
+    def _changed(self) -> None:
+        if self.is_running:
+            self.show()
+            self.show_progress()
+            self.refresh_bindings()
