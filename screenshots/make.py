@@ -87,6 +87,7 @@ async def show(lab: Lab, folder: Path) -> None:
     """Run the program in front of the lab."""
     state = lab.directory / "state"
     cluster = Cluster(config.load(lab.config).cluster(None), state)
+    cluster.keep_diagnosing()
     operations = Operations(cluster, state)
     app = EtcdTui(cluster, operations, find)
     async with app.run_test(size=SIZE) as pilot:

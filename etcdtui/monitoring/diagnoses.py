@@ -18,7 +18,7 @@ from etcdtui.monitoring.watchers.watcher import Watcher
 
 LONGEST = 30.0  # seconds; a probe ends by itself before that
 AGAIN = 20.0  # seconds between the probes of a member whose state stays the same
-SOONEST = 3.0  # and of one whose state changes
+SOONEST = 3.0  # and of one that has no probe, because its state has changed
 
 
 class Examinable(Protocol):

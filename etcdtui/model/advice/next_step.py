@@ -1,48 +1,46 @@
-"""The next step for an unhealthy member, from its diagnosis. Every command names this one. Pure."""
+"""The next step for an unhealthy member, from its diagnosis. Every command names this one. Pure.
+
+A repair may have to wait for that of another member. Where two wait for each other, one is done by hand.
+"""
 
 from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdtui.model.advice.defragmentation import NOSPACE, is_only_full
 from etcdtui.model.advice.quorum_return import Prospect, advise_recovery, assess_return
 from etcdtui.model.cluster.health import ClusterHealth, Level, MemberHealth, in_words
+from etcdtui.model.cluster.quorum import may_remove
+from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.report import Advice, Cause, get_diagnosis
+from etcdtui.model.diagnosis.report import Advice, Cause, Examination, get_diagnosis
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.way_on import WayKind, WayOn
 
+NEW_CERTIFICATE = (
+    "Make a certificate with the cluster's own authority, and put it where the manifest names it."
+)
+STOP_FIRST = "Stop its etcd before you replace it: move etcd-pod.yaml out of /etc/kubernetes/manifests."
+
 _PASSING = frozenset({Cause.ASKING, Cause.STARTING, Cause.UNLISTED, Cause.CATCHING_UP, Cause.DEFRAGMENTING})
+_RENEWED = frozenset({Cause.EXPIRED, Cause.UNTRUSTED, Cause.MISNAMED, Cause.EXPIRES})  # by the etcd operator
+_LEAVES = (Advice.REPLACE, Advice.REMOVE)
+_BY_HAND = {
+    **dict.fromkeys(_RENEWED, NEW_CERTIFICATE),
+    Cause.QUOTA: "Free space by hand on the members that run: :help maintenance",
+}
 
 
 def advise_member(view: ClusterView, health: ClusterHealth, row: MemberHealth) -> WayOn:
     """A step that can be taken in the present state of the whole cluster."""
-    name, member = row.member.label, row.member.id
-    seen = get_diagnosis(view, member)
-    if seen is None:
-        return advise_diagnosis(row)
-    step = f"{seen.step}: {seen.command}" if seen.command else f"{seen.step}."
-    goal = f"{seen.step[:1].lower()}{seen.step[1:]}"
-    if seen.repairable:
-        return WayOn(WayKind.REPAIR, WriteKey.REPAIR.to(goal, view.read_only, on=name), member)
-    leaves = seen.advice in (Advice.REPLACE, Advice.REMOVE)
-    if health.level is Level.NO_QUORUM and (leaves or seen.cause is Cause.NO_QUORUM):
-        recovery = advise_recovery(view, health)
-        if recovery.kind is not WayKind.DIAGNOSE:
-            return recovery
-        found = assess_return(view, health)
-        if found.prospect <= Prospect.WAITS:
-            return _find_obstacle(view, found.select(Prospect.ANSWERS, Prospect.WAITS))
-        if row not in found.select(Prospect.DOUBTFUL):
-            return recovery
-        return replace(recovery, kind=WayKind.BY_HAND, sentence=step, member_id=member)
-    if leaves and not row.current:
-        key = WriteKey.REPLACE.by_hand if view.read_only else "x on its row, then :replace"
-        return WayOn(WayKind.REPLACE, f"{seen.step}: {key}", member)
-    return WayOn(WayKind.WAIT if seen.cause in _PASSING else WayKind.BY_HAND, step, member)
-
-
-def advise_diagnosis(row: MemberHealth) -> WayOn:
-    return WayOn(WayKind.DIAGNOSE, f"enter: diagnose {row.member.label}.", row.member.id)
+    way = _advise_in_order(view, health, row, ()) or WayOn(
+        WayKind.BY_HAND, "Repair it on its host, by the log in its diagnosis.", row.member.id
+    )
+    first = health.member(way.member_id or row.member.id)
+    if first is None or first.member == row.member or health.level is Level.NO_QUORUM:
+        return way
+    subject = f"The alarm {NOSPACE}" if is_only_full(first) else first.member.label
+    return replace(way, sentence=f"{subject} comes first. {way.sentence}")
 
 
 def describe_trouble(view: ClusterView, row: MemberHealth) -> str:
@@ -51,10 +49,90 @@ def describe_trouble(view: ClusterView, row: MemberHealth) -> str:
     return seen.trouble if seen else f"{row.member.label} {in_words(row.state)}"
 
 
-def _find_obstacle(view: ClusterView, running: list[MemberHealth]) -> WayOn:
-    """Enough members run for a quorum: one has a trouble of its own, or they cannot reach each other."""
-    for row in running:
-        seen = get_diagnosis(view, row.member.id)
-        if seen is None or not (seen.cause is Cause.NO_QUORUM or seen.advice is Advice.REPLACE):
-            return advise_diagnosis(row)
+def list_full(view: ClusterView, health: ClusterHealth, *, by_operator: bool) -> list[MemberHealth]:
+    """Members whose alarm NOSPACE blocks a procedure: nothing can be written to the API then, neither for the
+    etcd operator nor to make a debug pod."""
+    operated = by_operator and view.api.value is not None and view.api.value.etcd_operator
+    writes = operated or any(host.reach is not Reach.SSH for host in view.hosts)
+    return [row for row in health.members if writes and is_only_full(row)]
+
+
+def _advise_in_order(
+    view: ClusterView, health: ClusterHealth, row: MemberHealth, waiting: tuple[int, ...]
+) -> WayOn | None:
+    """``waiting``: the members that wait for this one. None if it waits for them in turn."""
+    seen = get_diagnosis(view, row.member.id)
+    if seen is None:
+        return _advise_diagnosis(row)
+    earlier = _list_earlier(view, health, row, seen)
+    if not earlier:
+        return _advise_alone(view, health, row, seen)
+    for other in earlier:
+        if other.member.id not in waiting and (
+            way := _advise_in_order(view, health, other, (*waiting, row.member.id))
+        ):
+            return way
+    return WayOn(WayKind.BY_HAND, _BY_HAND[seen.cause], row.member.id) if seen.cause in _BY_HAND else None
+
+
+def _list_earlier(
+    view: ClusterView, health: ClusterHealth, row: MemberHealth, seen: Examination
+) -> list[MemberHealth]:
+    """The members whose trouble must end before this one's can."""
+    others = [one for one in health.members if one.member != row.member and not one.well]
+    failed = [one for one in others if not one.votes and not one.member.learner]
+    if seen.cause in _RENEWED:  # that restarts every member
+        return others
+    if seen.cause is Cause.QUOTA:  # a defragmentation pauses each
+        return [one for one in others if not is_only_full(one)]
+    if health.level is Level.NO_QUORUM:
+        return []
+    if seen.repairable:
+        # It may still vote.
+        needed = seen.cause is Cause.HUNG and not health.quorum.present
+        return (failed if needed else []) or list_full(view, health, by_operator=False)
+    if seen.advice not in _LEAVES or row.current:
+        return []
+    voting = [one.member.id for one in health.members if one.votes]
+    if not may_remove([one.member for one in health.members], voting, row.member.id).allowed:
+        return failed
+    learners = [one for one in others if one.member.learner and not row.member.learner]
+    return learners or list_full(view, health, by_operator=seen.advice is Advice.REPLACE)
+
+
+def _advise_alone(view: ClusterView, health: ClusterHealth, row: MemberHealth, seen: Examination) -> WayOn:
+    member = row.member.id
+    if seen.repairable:
+        goal = f"{seen.step[:1].lower()}{seen.step[1:]}"
+        return WayOn(WayKind.REPAIR, WriteKey.REPAIR.to(goal, view.read_only, on=seen.name), member)
+    step = f"{seen.step}: {seen.command}" if seen.command else f"{seen.step}."
+    task = WayOn(WayKind.WAIT if seen.cause in _PASSING else WayKind.BY_HAND, step, member)
+    if health.level is Level.NO_QUORUM and (seen.advice in _LEAVES or seen.cause is Cause.NO_QUORUM):
+        return _advise_without_quorum(view, health, row) or task
+    if seen.advice not in _LEAVES:
+        return task
+    if row.current:
+        return replace(task, sentence=f"{step} {STOP_FIRST}")
+    key = WriteKey.REPLACE.by_hand if view.read_only else "x on its row, then :replace"
+    return WayOn(WayKind.REPLACE, f"{seen.step}: {key}", member)
+
+
+def _advise_without_quorum(view: ClusterView, health: ClusterHealth, row: MemberHealth) -> WayOn | None:
+    """None if the quorum depends on whether this member can be repaired."""
+    recovery, found = advise_recovery(view, health), assess_return(view, health)
+    if recovery.kind is not WayKind.DIAGNOSE:
+        return recovery
+    if found.prospect > Prospect.WAITS:
+        return (
+            None if found.prospect is Prospect.DOUBTFUL and row in found.select(found.prospect) else recovery
+        )
+    # Enough members run: one has a trouble of its own, or they cannot reach each other.
+    for other in found.select(Prospect.ANSWERS, Prospect.WAITS):
+        seen = get_diagnosis(view, other.member.id)
+        if seen is None or not (seen.cause is Cause.NO_QUORUM or seen.advice in _LEAVES):
+            return _advise_diagnosis(other)
     return WayOn(WayKind.BY_HAND, "Enough members run: check port 2380 between their hosts, both ways.")
+
+
+def _advise_diagnosis(row: MemberHealth) -> WayOn:
+    return WayOn(WayKind.DIAGNOSE, f"enter: diagnose {row.member.label}.", row.member.id)

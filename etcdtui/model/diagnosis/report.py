@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import shlex
 from dataclasses import dataclass, replace
+from functools import lru_cache
 
 from etcdtui.model.cluster.certificate_expiry import expiring
 from etcdtui.model.cluster.health import Level, judge
+from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.cause_rules import clock, diagnose
@@ -108,8 +110,13 @@ def examine(view: ClusterView, member_id: int, probe: Probe) -> Examination:
 def get_diagnosis(view: ClusterView, member_id: int) -> Examination | None:
     """The diagnosis by the probe in the view; None if the member was not probed, or is healthy by now."""
     probe = view.probes.get(member_id)
-    seen = examine(view, member_id, probe) if probe is not None and probe.complete else None
+    seen = _examine_once(IdentityKey(view), member_id) if probe is not None and probe.complete else None
     return seen if seen is not None and seen.ails else None
+
+
+@lru_cache(maxsize=16)  # every piece of advice asks again, at each redraw
+def _examine_once(view: IdentityKey[ClusterView], member_id: int) -> Examination:
+    return examine(view.value, member_id, view.value.probes[member_id])
 
 
 def clock_trouble(view: ClusterView, member_id: int, probe: Probe) -> str:

@@ -52,6 +52,8 @@ def failed(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
 def _word_step(health: ClusterHealth, row: MemberHealth, way: WayOn) -> str:
     if way.kind is WayKind.DIAGNOSE and row.member.learner and not row.member.started:
         return "Start it, or remove it if no node is joining. enter: diagnose it."
+    if health.level is Level.NO_QUORUM and way.member_id != row.member.id:
+        return ""  # the finding about the quorum says it
     at_limit = health.level is Level.DEGRADED and not health.quorum.tolerance and health.quorum.voters > 1
     if at_limit and way.kind is WayKind.DIAGNOSE:
         return f"{way.sentence} Until then reboot no other node."

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from etcdtui.errors import ConfigError, NotAllowed, NotFound
+from etcdtui.model.advice.next_step import NEW_CERTIFICATE
 from etcdtui.model.cluster.certificate_expiry import expiring
 from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.probe import Port, Probe
@@ -44,9 +45,8 @@ def decide(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> Repai
     except (ConfigError, NotFound) as exc:
         raise NotAllowed(
             f"{decided.what}. No etcd operator of OpenShift is there that could make a new one.",
-            "Make a certificate with the cluster's own authority, and put it where the manifest names it.",
+            NEW_CERTIFICATE,
         ) from exc
-    checks.refuse_elsewhere(world.view(), decided)
     names = _expiring(world, decided) if decided.cause is Cause.EXPIRES else _shown(probe, decided)
     secrets = {name: uid for name in names if (uid := uid_of(api, operators.secret_path(name)))}
     if not secrets:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.member_return import back
 from etcdtui.model.cluster.health import in_words, judge
 from etcdtui.model.cluster.quorum import CheckResult, quorum_of
@@ -94,21 +93,10 @@ def spared(view: ClusterView, member: int, cause: Cause) -> CheckResult:
     return CheckResult(False, f"Its container is not ended now: {told}. {away}. Repair that first.")
 
 
-def refuse_elsewhere(view: ClusterView, decided: RepairDecision) -> None:
-    """Raises NotAllowed while another member is unhealthy."""
-    verdict = _others(view, decided)
-    if not verdict.allowed:
-        raise NotAllowed(verdict.reason, "Repair that first.")
-
-
 @deferred
 def others_healthy(world: StepContext, decided: RepairDecision) -> CheckResult:
     """All other members are healthy, as required before every member is restarted."""
-    return _others(world.view(), decided)
-
-
-def _others(view: ClusterView, decided: RepairDecision) -> CheckResult:
-    rows = [row for row in judge(view).members if row.member.id != decided.member]
+    rows = [row for row in judge(world.view()).members if row.member.id != decided.member]
     away = [f"{row.member.label} {in_words(row.state)}" for row in rows if not row.well]
     if away:
         return CheckResult(False, f"Every member would be restarted, and {listed(away)}.")

@@ -7,9 +7,9 @@ from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, NothingToDo
 from etcdtui.model.advice.next_step import advise_member
-from etcdtui.model.cluster.health import Level, judge
+from etcdtui.model.cluster.health import Level, in_words, judge
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.cluster.view import FRESH_API
+from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.model.diagnosis.causes import Advice, Cause
 from etcdtui.model.diagnosis.report import Examination, examine
 from etcdtui.monitoring.diagnoses import diagnose_members
@@ -24,6 +24,7 @@ from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from etcdtui.procedures.repair.refusals import refuse_everywhere
 from etcdtui.procedures.replace.operator_steps import GUARD_OFF
 from etcdtui.refusals import Refusal
+from etcdtui.text import listed
 from etcdtui.way_on import WayKind, WayOn
 
 KIND = "repair"
@@ -57,17 +58,20 @@ class RepairRequest:
             )
         context = replace(context, view=view)
         found = examine(view, member_id, probe)
-        if found.cause is Cause.QUOTA:
-            return NospaceRequest().plan(context)
         # To the API, a kubelet that waits for its certificate looks like a stopped one.
         unseen = found.cause is Cause.KUBELET_STOPPED and found.needs_ssh
         if (found.cause is Cause.NOTHING or unseen) and (made := _requests(context, row.member.name)):
             return made
-        repair = REPAIRS.get(found.cause)
-        if repair is None or row.host is None or found.needs_ssh:
-            if judge(view).level is Level.NO_QUORUM:  # what is left to do depends on the others
-                view = replace(view, probes={**diagnose_members(world).probes, member_id: probe})
-            raise _refuse(found, advise_member(view, judge(view), row))
+        way = advise_member(view, judge(view), row)
+        alone = way.member_id == member_id and judge(view).level is not Level.NO_QUORUM
+        if not (alone or _is_repair(way, member_id)):  # what is left to do depends on the others
+            view = replace(view, probes={**diagnose_members(world).probes, member_id: probe})
+            way = advise_member(view, judge(view), row)
+        if found.cause is Cause.QUOTA and _is_repair(way, member_id):
+            return NospaceRequest().plan(context)
+        if not _is_repair(way, member_id) or row.host is None:
+            raise _refuse(view, found, way)
+        repair = REPAIRS[found.cause]
         host = row.host.name
         decided = RepairDecision(
             member_id, row.member.name, host, found.cause, found.trouble, world.layout_of(host)
@@ -121,7 +125,11 @@ def _requests(context: PlanContext, node: str) -> Procedure | None:
         return None
 
 
-def _refuse(found: Examination, way: WayOn) -> NotAllowed:
+def _is_repair(way: WayOn, member_id: int) -> bool:
+    return (way.kind, way.member_id) == (WayKind.REPAIR, member_id)
+
+
+def _refuse(view: ClusterView, found: Examination, way: WayOn) -> NotAllowed:
     """Why there is no repair, with the alternative."""
     if not found.ails:
         return NothingToDo(f"{found.trouble}: no repair is needed.")
@@ -130,6 +138,11 @@ def _refuse(found: Examination, way: WayOn) -> NotAllowed:
         return NotAllowed(
             f"{found.trouble}. Its repair needs SSH.{evidence}", code=Refusal.NEEDS_SSH, way=way
         )
+    if found.repairable:
+        rows = [row for row in judge(view).members if not row.well and row.member.label != found.name]
+        others = listed([f"{row.member.label} {in_words(row.state)}" for row in rows])
+        why = f"It cannot be repaired while {others}" if others else "Its host is unknown"
+        return NotAllowed(f"{found.trouble}. {why}.", code=Refusal.MEMBER_UNHEALTHY, way=way)
     if found.cause in (Cause.UNKNOWN, Cause.UNASKED) and evidence:
         why = evidence
     elif found.advice is Advice.REPLACE:

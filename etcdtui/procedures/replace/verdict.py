@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.advice.member_removal import mark_verdict
+from etcdtui.model.advice.member_removal import Removal, mark_verdict
+from etcdtui.model.advice.next_step import STOP_FIRST, list_full
 from etcdtui.model.cluster.health import MemberHealth, MemberState, judge
 from etcdtui.model.cluster.probe import MachineSeen, Probe
 from etcdtui.model.cluster.surplus_member import surplus
@@ -50,7 +51,7 @@ def judge_removal(
         told = f"Cannot remove {row.member.label}: {alive}."
         return Judgement(Standing.REFUSED, told, hint=_first(row, signs))
     if surplus(view, row.member):
-        return Judgement(Standing.ALLOWED, verdict.short, verdict.sums, only_removed=True)
+        return _allow(view, verdict, only_removed=True)
     if not row.member.started:
         told = f"a control plane node may need {row.member.label}. Wait until it starts."
         return Judgement(Standing.DISCOURAGED, _against(told), verdict.sums, only_removed=True, warning=told)
@@ -69,15 +70,27 @@ def judge_removal(
         told = f"Cannot remove {row.member.label}: {seen.what.removeprefix(f'{seen.name} ')}."
         return Judgement(Standing.REFUSED, told, verdict.sums, "Examine it: enter on its row.")
     if seen.advice in {Advice.REPLACE, Advice.REMOVE}:
-        only_removed = seen.advice is Advice.REMOVE
-        return Judgement(Standing.ALLOWED, verdict.short, verdict.sums, only_removed=only_removed)
+        return _allow(view, verdict, only_removed=seen.advice is Advice.REMOVE)
     return _discouraged(seen, verdict.sums)
+
+
+def _allow(view: ClusterView, verdict: Removal, *, only_removed: bool) -> Judgement:
+    if not list_full(view, judge(view), by_operator=not only_removed):
+        return Judgement(Standing.ALLOWED, verdict.short, verdict.sums, only_removed=only_removed)
+    told = (
+        "its steps write to the API, which fails under the alarm NOSPACE. Free space first: :help maintenance"
+    )
+    return Judgement(
+        Standing.DISCOURAGED, _against(told), verdict.sums, only_removed=only_removed, warning=told
+    )
 
 
 def _first(row: MemberHealth, signs: Sequence[Sign]) -> str:
     """The next step for a member that is not certainly down."""
     if row.state is MemberState.FOREIGN and row.problem is not None:
         return row.problem.hint
+    if row.status is not None and row.current and "CORRUPT" in row.status.own_alarms:
+        return f"See whether it is the one that differs (:hashes). {STOP_FIRST}"
     down = in_one(signs)
     doubt = f"The sources disagree: {down}. " if down else ""
     return f"{doubt}Diagnose it: enter on its row."

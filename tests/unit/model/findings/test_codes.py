@@ -38,5 +38,6 @@ def test_manual_lists_exactly_the_codes_that_exist(field: str, codes: type[StrEn
         ("disk almost full", Cause.DISK_FILLS),
     ],
 )
-def test_cause_in_a_released_repair_record_is_read(stored: str, cause: Cause) -> None:
-    assert Cause(stored) is cause
+def test_code_of_a_cause_is_its_released_words_with_hyphens(stored: str, cause: Cause) -> None:
+    """The migration of older records relies on that."""
+    assert Cause(stored.replace(" ", "-")) is cause

@@ -135,7 +135,8 @@ def test_only_what_could_cost_the_quorum_waits_for_another_member(cause: Cause) 
     if cause in RESTARTS_ALL | {Cause.HUNG}:
         with pytest.raises(NotAllowed) as told:
             planned(world)
-        assert "masternode2 is down" in str(told.value) and "epair that first" in str(told.value)
+        assert told.value.code is Refusal.MEMBER_UNHEALTHY and "masternode2 is down" in told.value.message
+        assert told.value.way is not None
     else:
         assert planned(world).steps
 
