@@ -78,16 +78,12 @@ def find(what: str, folders: Callable[[], Sequence[Path]]) -> list[Found]:
             stamped = (file for folder in folders() for file in sorted(folder.glob(f"[!.]*/*_{what}*")))
             for place, files in groupby(stamped, lambda file: file.parent):
                 found += _list(place, (file.name for file in files))
-    if readable := [each for each in found if not each.file.endswith(AGE)]:
-        return readable
+    if readable := {each.folder for each in found if not each.file.endswith(AGE)}:
+        # Encrypted files count where they are all that a folder has, unless any copy of a stamp will do.
+        spare = {each.folder for each in found} if STAMP.fullmatch(what) else readable
+        return [each for each in found if not (each.file.endswith(AGE) and each.folder in spare)]
     if found:
-        stamp = STAMP.search(found[0].file)
-        raise NotAllowed(
-            f"{clean(str(found[0].snapshot))} is encrypted: what it holds cannot be found out from it.",
-            f"etcdtui fetch {stamp[0] if stamp else 'STAMP'} brings the backup from its store to this "
-            "machine, opens it and proves it.",
-            code=Refusal.ENCRYPTED,
-        )
+        raise _encrypted(found[0])
     if STAMP.fullmatch(what):
         raise ConfigError(
             f"The files of {what} are not on this machine.",
@@ -95,6 +91,16 @@ def find(what: str, folders: Callable[[], Sequence[Path]]) -> list[Found]:
             "on a host, b in its details on the screen does.",
         )
     raise none_in(what)
+
+
+def _encrypted(found: Found) -> NotAllowed:
+    stamp = STAMP.search(found.file)
+    return NotAllowed(
+        f"{clean(str(found.snapshot))} is encrypted: what it holds cannot be found out from it.",
+        f"etcdtui fetch {stamp[0] if stamp else 'STAMP'} brings the backup from its store to this machine, "
+        "opens it and proves it.",
+        code=Refusal.ENCRYPTED,
+    )
 
 
 def none_in(what: str) -> ConfigError:
@@ -108,6 +114,8 @@ def none_in(what: str) -> ConfigError:
 @contextmanager
 def open_archive(found: Found) -> Iterator[list[Found]]:
     """The backups in an archive, which may be none; anything else as it is. Raises as ``archive.unpack``."""
+    if found.file.endswith(AGE):
+        raise _encrypted(found)
     if not found.archive:
         yield [found]
         return
@@ -150,7 +158,7 @@ def _search(top: Path, levels: int) -> list[Found]:
 
 def _list(folder: Path, names: Iterable[str]) -> list[Found]:
     """The backups among ``names``; without a snapshot of one, also files that may be or hold one."""
-    whole = sorted(name for name in names if not name.endswith(PART))
+    whole = sorted(name for name in names if not (name.startswith(".") or name.endswith(PART)))
     sets = join(FoundFile("", str(folder), name, 0, 0.0) for name in whole)
     found = [Found(folder, folder, each) for each in sets]
     if any(each.snapshot for each in found):

@@ -16,8 +16,8 @@ from etcdtui.errors import CommandFailed, EtcdTuiError, NotAllowed
 from etcdtui.local_files import alone_at, faults, replace_small
 from etcdtui.model.backups.file_names import manifest_name
 from etcdtui.model.backups.host_files import BackupSet
-from etcdtui.model.backups.listing import LARGEST
-from etcdtui.model.backups.manifest import SUFFIX, BadManifest, Copy, File, Manifest, from_json, to_json
+from etcdtui.model.backups.listing import LARGEST, parse_manifest
+from etcdtui.model.backups.manifest import SUFFIX, BadManifest, Copy, File, Manifest, to_json
 from etcdtui.model.backups.manifest_check import corrected
 from etcdtui.model.backups.verification import Check, Proof, ResourcesProof
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
@@ -26,7 +26,6 @@ from etcdtui.remote.download import host_digest
 from etcdtui.remote.runner import Runner
 from etcdtui.shell import script
 from etcdtui.stores.base import Store
-from etcdtui.text import clean
 
 PLACING = 30.0  # seconds for writing a small file on a host
 NOT_RESTORED: Final = "a rehearsal could not restore it. Rehearse it again, or take another backup."
@@ -189,8 +188,8 @@ def kept_as_written(folder: Path) -> tuple[Path, Manifest, bytes]:
 
 def read(path: Path) -> Manifest | None:
     """The manifest at ``path``; None if there is no such file. Raises BadManifest, LocalFault."""
-    with faults(f"{path} cannot be read"), suppress(FileNotFoundError):
-        return parsed(path.read_bytes(), str(path))
+    with faults(f"{path} cannot be read"), suppress(FileNotFoundError), path.open("rb") as file:
+        return parsed(file.read(LARGEST + 1), str(path))
     return None
 
 
@@ -201,12 +200,10 @@ def beside(snapshot: Path) -> Path:
 
 def parsed(raw: bytes, where: str) -> Manifest:
     """Parse a manifest. Raises BadManifest, which names ``where``."""
-    try:
-        return from_json(json.loads(raw))
-    except BadManifest as exc:
-        raise BadManifest(f"{where}: {exc.message}", exc.hint) from exc
-    except (ValueError, RecursionError) as exc:
-        raise BadManifest(f"{where} is no JSON: {clean(str(exc), 100)}.", "Verify the backup again.") from exc
+    reading = parse_manifest(raw, where)
+    if reading.manifest is None:
+        raise BadManifest(reading.trouble)
+    return reading.manifest
 
 
 def raw_in(store: Store, name: str) -> bytes:

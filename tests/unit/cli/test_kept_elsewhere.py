@@ -87,6 +87,21 @@ def test_verify_of_a_volume_reads_each_folder_and_archive(tmp_path: Path, capsys
     assert (code, files) == (0, {f"{at}/{name}" for at in ("2026/09/20", "night.tgz/night") for name in PAIR})
 
 
+def test_a_volume_with_an_encrypted_backup_is_not_called_good(tmp_path: Path, capsys: Capture) -> None:
+    fill(tmp_path / "a", {f"{name}.age": b"age" for name in PAIR})
+    fill(tmp_path / "b", PAIR)
+    code, told = verify(capsys, tmp_path)
+    assert (code, [file["good"] for file in told["files"]]) == (2, [None, None, True, True])
+
+
+def test_headers_that_unpack_beyond_the_limit_end_the_reading(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: Capture
+) -> None:
+    monkeypatch.setattr("etcdtui.etcd.snapshot.verify_resources.LARGEST", 1 << 20)
+    assert verify(capsys, pack(tmp_path / "large.tgz", {**PAIR, "wal": bytes(2 << 20)}))[0] == 0
+    assert verify(capsys, pack(tmp_path / "long.tgz", PAIR, entry("n" * (2 << 20))))[0] == 1
+
+
 def test_the_last_line_of_verify_is_the_verdict_on_all_files(tmp_path: Path, capsys: Capture) -> None:
     fill(tmp_path / "b", PAIR)
     assert cli.main(["verify", str(tmp_path)]) == 0
