@@ -13,12 +13,12 @@ from etcdtui.model.cluster.member_state import MemberState, member_rows
 from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.cluster_state import ClusterState
-from etcdtui.monitoring.readiness import hosts_read, is_confirmed
+from etcdtui.monitoring.readiness import hosts_read
 from etcdtui.monitoring.watchers.watcher import Watcher
 
 LONGEST = 30.0  # seconds; a probe ends by itself before that
-AGAIN = 20.0  # seconds between the probes of a member whose state stays the same
-SOONEST = 3.0  # and of one that has no probe, because its state has changed
+SOONEST = 3.0  # seconds after a failure until its first probe: an etcd that is ending looks as if it hangs
+AGAIN = 20.0  # longest pause between the probes of a member, seconds
 
 
 class Examinable(Protocol):
@@ -56,31 +56,31 @@ class DiagnosisWatcher(Watcher):
         super().__init__("diagnosis", state)
         self._cluster = cluster
         self._responds: dict[int, bool] = {}
-        self._due: dict[int, float] = {}  # monotonic; infinite while a probe runs
-        self._changed: dict[int, float] = {}
+        self._changed: dict[int, float] = {}  # monotonic
+        self._due: dict[int, float] = {}
+        self._probing: dict[int, threading.Thread] = {}
 
     def round(self) -> None:
         view, now = self.state.view(), time.monotonic()
         before, self._responds = self._responds, _list_unhealthy(view)
         for member_id, _ in before.items() ^ self._responds.items():
-            self._changed[member_id] = now
+            self._changed[member_id], self._due[member_id] = now, now + SOONEST
             self.state.set_probe(member_id, None)  # it explains a state that is over
-        if not (hosts_read(view) and is_confirmed(view)):
-            return
-        for member_id in self._responds:
-            early = 0.0 if member_id in view.probes else AGAIN - SOONEST
-            if now >= self._due.get(member_id, now) - early:
-                self._due[member_id] = float("inf")
-                threading.Thread(target=self._probe, args=(member_id,), name="probe", daemon=True).start()
+        self._probing = {one: thread for one, thread in self._probing.items() if thread.is_alive()}
+        for member_id in self._responds.keys() - self._probing.keys():
+            if now >= self._due[member_id] and hosts_read(view):
+                # A new failure still changes: the pauses grow with its age.
+                self._due[member_id] = now + min(AGAIN, now - self._changed[member_id])
+                thread = threading.Thread(
+                    target=self._probe, args=(member_id, now), name="probe", daemon=True
+                )
+                self._probing[member_id] = thread
+                thread.start()
 
     def failed(self, error: EtcdTuiError) -> None:
         """Nothing can fail: a probe keeps its own errors."""
 
-    def _probe(self, member_id: int) -> None:
-        began = time.monotonic()
-        try:
-            probe = self._cluster.examine(member_id, lambda part: None)
-            if self._changed[member_id] <= began:
-                self.state.set_probe(member_id, probe)
-        finally:
-            self._due[member_id] = time.monotonic() + AGAIN
+    def _probe(self, member_id: int, began: float) -> None:
+        probe = self._cluster.examine(member_id, lambda part: None)
+        if self._changed[member_id] <= began:
+            self.state.set_probe(member_id, probe)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -70,32 +71,24 @@ def test_status_names_a_defragmentation_with_its_age_and_advises_to_wait() -> No
     assert first.way is not None and first.way.kind is WayKind.WAIT
 
 
-def test_watcher_probes_a_failed_member_once_and_forgets_it_when_it_is_healthy() -> None:
+def test_watcher_follows_a_failure_from_its_start_to_its_end(monkeypatch: pytest.MonkeyPatch) -> None:
+    clock = SimpleNamespace(monotonic=lambda: 0.0)
+    monkeypatch.setattr(diagnoses, "time", clock)
     world = HeldWorld(Situation(third="wal"))
     state = WorldState(world)
     watcher = DiagnosisWatcher(state, world)
-    watcher.round()
-    watcher.round()
-    world.released.set()
-    assert 0xA3 in state.wait(lambda view: bool(view.probes), GIVE_UP).probes
-    watcher.round()
-    assert world.probed == [0xA3]
-    world.shown = healthy()
-    watcher.round()
-    assert not state.view().probes
 
-
-def test_watcher_repeats_a_probe_that_is_due(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(diagnoses, "AGAIN", 0.0)
-    world = HeldWorld(Situation(third="wal"))
-    world.released.set()
-    state = WorldState(world)
-    watcher = DiagnosisWatcher(state, world)
-
-    def is_probed_again(view: ClusterView) -> bool:
+    def run_round(at: float) -> int:
+        """The number of probes so far, once they have ended."""
+        before = set(threading.enumerate())
+        clock.monotonic = lambda: at
         watcher.round()
-        return len(world.probed) > 1
+        for thread in set(threading.enumerate()) - before:
+            thread.join(GIVE_UP)
+        return len(world.probed)
 
-    monkeypatch.setattr(diagnoses, "SOONEST", 0.0)
-    state.wait(is_probed_again, GIVE_UP)
-    assert world.probed[:2] == [0xA3, 0xA3]
+    world.released.set()
+    assert [run_round(at) for at in (0, 2, 3, 5, 6, 12, 24, 43, 44)] == [0, 0, 1, 1, 2, 3, 4, 4, 5]
+    assert set(state.view().probes) == {0xA3}
+    world.shown = healthy()
+    assert run_round(100) == 5 and not state.view().probes
