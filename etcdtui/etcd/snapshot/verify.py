@@ -189,7 +189,8 @@ def _kind(file: PagedFile, valid: list[Meta], sealed: bool) -> FileKind:
     if newer.page or not _agree(newer, older):  # a snapshot writes the same meta page twice, the newer first
         return FileKind.COPY
     # A clean stop may leave the same, but a database file has its even transactions in page 0.
-    if not sealed and (newer.txid % 2 or "snapshot" in file.path.name.lower()):
+    named = file.path.name.endswith(".db") or "snapshot" in file.path.name.lower()
+    if not sealed and (newer.txid % 2 or named):
         return FileKind.SNAPSHOT
     if length > newer.size:  # room that bbolt reserved is empty; a padded snapshot has its digest there
         return FileKind.SNAPSHOT if any(file.read(newer.size, TRAILER)) else FileKind.COPY
@@ -221,7 +222,7 @@ def _digest(file: PagedFile, meta: Meta | None, hashing: _Hashing, watch: _Watch
     if computed == trailer:
         return whole, Check(name, Outcome.OK, f"The sha256 behind the database holds: {trailer.hex()}.")
     if file.size % 512 != TRAILER or (meta is not None and file.size <= meta.size):
-        text = "There is no sha256 behind the database at the end of the file."
+        text = "There is no sha256 behind the database. If this is a copy of member/snap/db, call it db."
     else:
         text = "The sha256 behind the database does not fit: bytes were changed after the snapshot was taken."
     return whole, Check(name, Outcome.FAILED, text)

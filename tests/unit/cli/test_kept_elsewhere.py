@@ -207,6 +207,7 @@ def test_a_database_copy_is_neither_good_nor_bad_and_can_be_restored(
     ("name", "content"),
     [
         (SNAPSHOT, database(GOOD, 40, 39)),
+        ("nightly.db", database(GOOD, 40, 39)),
         (SNAPSHOT, database(GOOD, 40, 39, 1)),
         ("db", database(GOOD, 41, 40)),
         ("db", sealed(database(GOOD, 40, 39)) + bytes(PAGE - 32)),
