@@ -1,4 +1,4 @@
-"""What the released program had begun when it was killed, this one finishes; its backups and journal open."""
+"""What a released program had begun when it was killed, this one finishes; its backups and journal open."""
 
 import io
 import json
@@ -23,18 +23,19 @@ from tests.waiting import GIVE_UP
 
 pytestmark = [pytest.mark.live, pytest.mark.drill]
 
-RELEASED = "2787d0b"
+RELEASED = ("2787d0b", "52cd7cf4")
 ROOT = Path(__file__).parents[2]
 
 
-@pytest.fixture(scope="module")
-def released(tmp_path_factory):
-    """The folder of the released program."""
-    words = ["git", "archive", RELEASED, "etcdtui"]
-    done = subprocess.run(words, cwd=ROOT, capture_output=True, check=False)
+@pytest.fixture(scope="module", params=RELEASED)
+def released(request, tmp_path_factory):
+    """The folder of a released program, named after its commit."""
+    done = subprocess.run(
+        ["git", "archive", request.param, "etcdtui"], cwd=ROOT, capture_output=True, check=False
+    )
     if done.returncode:
-        pytest.skip(f"git has no commit {RELEASED} here")
-    folder = tmp_path_factory.mktemp("released")
+        pytest.skip(f"git has no commit {request.param} here")
+    folder = tmp_path_factory.mktemp(request.param, numbered=False)
     with tarfile.open(fileobj=io.BytesIO(done.stdout)) as archive:
         archive.extractall(folder, filter="data")
     return folder
@@ -57,7 +58,13 @@ def cluster(state, tmp_path):
 def begun(released, cluster, state, *words, until=("", ""), after=0.0):
     """Run a procedure with the released program, and kill it ``after`` seconds in that state of a step."""
     process = subprocess.Popen(
-        [sys.executable, Path(__file__).with_name("released_process.py"), cluster.lab.config, state, *words],
+        [
+            sys.executable,
+            Path(__file__).with_name(f"released_{released.name}.py"),
+            cluster.lab.config,
+            state,
+            *words,
+        ],
         stdout=subprocess.PIPE,
         text=True,
         cwd=released,
@@ -138,6 +145,18 @@ def test_a_replacement(released, cluster, state):
     assert finished.ending is Ending.DONE, (finished.sentence, guided.awaited[-3:])
     whole(cluster, operations, target)
     assert before <= keys_of(cluster)
+
+
+def test_interrupted_repair_is_finished(released, cluster, state):
+    if released.name == RELEASED[0]:
+        pytest.skip("it repaired no members")
+    cluster.lab.do("freeze", GONE)
+    begun(released, cluster, state, "repair", GONE, until=("end", "verifying"))
+    etcdtui(cluster, "resume", "--yes")
+    (run,) = Journal(state / "journal").runs("lab")
+    assert (run.kind, run.schema, run.ending) == ("repair", 1, Ending.DONE)
+    assert [entry.step for entry in run.entries if entry.kind == "command"] == ["end"]
+    cluster.healthy()
 
 
 def test_a_restore_that_is_undone(released, cluster, state):
