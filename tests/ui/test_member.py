@@ -215,7 +215,7 @@ async def test_without_a_quorum_no_key_is_named_that_would_refuse() -> None:
     cluster = FakeCluster(no_quorum(), probe=WIPED)
     async with driven(cluster=cluster, procedures=procedures) as it:
         await it.press("1", "G", "enter")
-        await it.until(lambda: "Without a quorum it cannot be replaced" in it.text)
+        await it.until(lambda: "Start etcd on masternode2" in it.text)
         assert "X: plan" not in it.text
         await it.press("R")
         await it.until(lambda: "look for a restore" in procedures.asked)

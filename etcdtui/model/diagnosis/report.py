@@ -64,6 +64,7 @@ class Examination:
     because: tuple[str, ...] = ()
     complete: bool = True
     needs_ssh: bool = False  # its repair cannot be done through the API, the only way to its host
+    member_id: int = 0
 
     @property
     def repairable(self) -> bool:
@@ -170,6 +171,7 @@ def _examination(e: Evidence, found: Diagnosis) -> Examination:
         found.because,
         e.probe.complete,
         e.by_api and found.cause in NEED_SSH,
+        e.row.member.id,
     )
 
 

@@ -8,6 +8,7 @@ from etcdtui.model.write_keys import WriteKey
 from etcdtui.text import clean
 from etcdtui.ui.rendering.document_rows import heading
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, fit
+from etcdtui.way_on import WayKind, WayOn
 
 NAMES = 12  # width of a layer's symbol and name, in cells
 _SIGNS = {
@@ -30,6 +31,7 @@ _STATES = {
     Cause.STARTING: ("…", Role.WARN),
     **dict.fromkeys((Cause.EXPIRES, Cause.CLOCK_ALONE, Cause.DISK_FILLS), ("▲", Role.WARN)),  # not yet
 }
+_KEYS = {WayKind.REPAIR: WriteKey.REPAIR, WayKind.REPLACE: WriteKey.REPLACE}
 _SURE = {
     Sure.CERTAIN: "confirmed",
     Sure.LIKELY: "likely",
@@ -37,19 +39,20 @@ _SURE = {
 }
 
 
-def examined(seen: Examination, *, read_only: bool = False, quorum: bool = True) -> list[Paragraph]:
-    """The complete diagnosis. ``quorum``: without one, no member can be replaced."""
-    return [*verdict(seen, read_only, quorum), Paragraph(()), *_layers(seen.layers), *_evidence(seen)]
+def examined(seen: Examination, way: WayOn | None, *, read_only: bool = False) -> list[Paragraph]:
+    """The complete diagnosis. ``way``: the next step; None while the diagnosis is preliminary."""
+    return [*verdict(seen, way, read_only), Paragraph(()), *_layers(seen.layers), *_evidence(seen)]
 
 
-def verdict(seen: Examination, read_only: bool, quorum: bool) -> list[Paragraph]:
+def verdict(seen: Examination, way: WayOn | None, read_only: bool) -> list[Paragraph]:
     """The cause, the next step, its command on a separate line, and the confidence."""
+    key = _KEYS.get(way.kind) if way is not None and way.member_id == seen.member_id else None
     sign, role = _STATES.get(seen.cause, ("✗", _ROLES[seen.advice]))
     out = [Paragraph(((f"{sign} ", role), (clean(seen.trouble, 1000), Role.STRONG)), 2)]
     if seen.cause is Cause.ASKING:
         return out
     step: Line = (("  → ", Role.KEY), (clean(seen.step, 1000), Role.PLAIN))
-    if (key := _planned_by(seen, quorum)) is not None and not read_only:
+    if key is not None and not read_only:
         step += ((f"  {key.key}", Role.KEY), (": plan", Role.MUTED))
     elif key is not None and not seen.command:
         step += ((f"  :help {key.page}", Role.KEY), (": how", Role.MUTED))
@@ -62,13 +65,6 @@ def verdict(seen: Examination, read_only: bool, quorum: bool) -> list[Paragraph]
     sure = _SURE[seen.sure] if seen.complete else "still checking"
     out.append(Paragraph(((f"  {sure}{why}", Role.MUTED),), 2))
     return out
-
-
-def _planned_by(seen: Examination, quorum: bool) -> WriteKey | None:
-    """The key that plans what is advised."""
-    if seen.repairable:
-        return WriteKey.REPAIR
-    return WriteKey.REPLACE if quorum and seen.advice in {Advice.REPLACE, Advice.REMOVE} else None
 
 
 def log_lines(probe: Probe | None, pod: str) -> list[Paragraph]:

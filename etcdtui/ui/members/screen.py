@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from enum import Enum
 from typing import ClassVar
 
@@ -10,7 +11,7 @@ from textual.binding import BindingType
 from textual.screen import ModalScreen
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster.health import Level
+from etcdtui.model.advice.next_step import advise_member
 from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.diagnosis.report import Examination, examine
 from etcdtui.text import age
@@ -24,6 +25,7 @@ from etcdtui.ui.procedure import requests
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.clipboard import copy_text
+from etcdtui.way_on import WayKind, WayOn
 
 EVERY = 20.0  # seconds between repeated examinations
 STALE = 6.0  # seconds after which partial results of a repetition replace the previous verdict
@@ -187,13 +189,25 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
             case Part.DETAILS if known is not None:
                 paragraphs = list(known.paragraphs)
             case _:
-                quorum = state.health.level is not Level.NO_QUORUM
-                told = examined(seen, read_only=self.app.cluster.read_only, quorum=quorum)
+                told = examined(seen, self._advise(state), read_only=self.app.cluster.read_only)
                 paragraphs = [*self._trouble(), *told]
         return Document((*title, (f"  {self._progress()}", Role.MUTED)), tuple(paragraphs))
 
+    def _advise(self, state: ScreenState) -> WayOn | None:
+        row, probe = state.health.member(self.member_id), self._probe
+        if row is None or probe is None or not probe.complete:
+            return None
+        view = replace(state.view, probes={**state.view.probes, self.member_id: probe})
+        return advise_member(view, state.health, row)
+
     def _examination(self, state: ScreenState) -> Examination:
-        return examine(state.view, self.member_id, self._probe or Probe(began=state.view.now))
+        seen = examine(state.view, self.member_id, self._probe or Probe(began=state.view.now))
+        way = self._advise(state)
+        if way is None or (
+            way.member_id == self.member_id and seen.repairable == (way.kind is WayKind.REPAIR)
+        ):
+            return seen
+        return replace(seen, step=way.sentence, command="")  # its usual treatment is not possible now
 
     def _progress(self) -> str:
         if self._ended is None:

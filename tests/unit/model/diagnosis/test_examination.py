@@ -780,7 +780,7 @@ def test_the_causes_that_are_repaired_here_have_a_repair() -> None:
 
 def test_a_likely_cause_is_called_likely() -> None:
     seen = Examination("m3", (), Cause.NODE_DOWN, Sure.LIKELY, "m3 is down", Advice.LEAVE)
-    assert "  likely" in repr(verdict(seen, False, True)[-1])
+    assert "  likely" in repr(verdict(seen, None, False)[-1])
 
 
 @pytest.mark.parametrize("port", [SILENT, REFUSED], ids=["silent", "refused"])
