@@ -222,6 +222,9 @@ class Situation(FakeWorld):
                 return Completed(argv, 1, b"", said.encode())
         if "etcdtui-lock" in argv:
             return _good(argv, self._lock(host, argv[argv.index("sh") :]))
+        if "etcdtui-hostname" in argv:
+            facts = next(one.facts.value for one in self.shown.hosts if one.name == host)
+            return _good(argv, f"state\n{facts.hostname if facts else host}\nend")
         if argv == ("true",) or "test" in argv:
             return _good(argv)
         if argv[:2] == ("sudo", "-n") and "etcdtui-state" in argv:

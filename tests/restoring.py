@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from pathlib import Path
 
 from etcdtui.errors import Unreachable
@@ -74,6 +75,10 @@ class Node:
         places = ("/etc/kubernetes/manifests/", "/var/lib/etcd/member")
         return {p: held for p, held in self.paths.items() if p.startswith(places[0]) or p == places[1]}
 
+    @cached_property
+    def hostname(self) -> str:
+        return self.host
+
     def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> Completed:
         if self.silent:
             self.silent -= 1
@@ -94,6 +99,8 @@ class Node:
         match argv:
             case ("true",):
                 return 0, ""
+            case ("sh", "-c", _, "etcdtui-hostname"):
+                return 0, f"state\n{self.hostname}\nend\n"
             case ("sh", "-c", _, "etcdtui-restore-state", data, aside, safe, kept, *rest):
                 return 0, self._state(data, aside, (safe, kept), rest)
             case ("sh", "-c", _, "etcdtui-job", _, job, *_):
@@ -125,7 +132,7 @@ class Node:
         return 0
 
     def _state(self, data: str, aside: str, copies: tuple[str, str], rest: list[str]) -> str:
-        lines = ["state", f"hostname {self.host}"]
+        lines = ["state"]
         members = {"data": data, "safe": copies[0], "kept": copies[1]}
         lines += [word for word, folder in members.items() if f"{folder}/member" in self.paths]
         lines += ["data-aside"] if aside in self.paths else []

@@ -138,9 +138,9 @@ class Console:
             self._asked = True
             return UserAnswer(Choice.STOP, step=asked.step)
         step = self.procedure.step(asked.step)
-        if Choice.GO in choices and step.needs_screen:
+        if Choice.GO in choices and (step.needs_screen or step.gate.kind is GateKind.PHRASE):
             self._asked = True
-        elif Choice.GO in choices and self.yes and step.gate.kind is not GateKind.PHRASE:
+        elif Choice.GO in choices and self.yes:
             return UserAnswer(Choice.GO, step=asked.step)
         if Choice.NO in choices:
             return UserAnswer(Choice.NO, step=asked.step)

@@ -21,6 +21,7 @@ OLDEST = (4, 5)  # earlier releases are not supported
 GUARD_SINCE = (4, 10)
 V1_SINCE = (4, 6)
 OVN_PER_NODE_SINCE = (4, 14)
+DELAYED_CERTIFICATES_SINCE = (4, 17)
 
 
 class RestoreScriptVariant(StrEnum):
@@ -65,6 +66,7 @@ class Release:
     guard: bool | None = None  # the operator's quorum guard must be disabled to replace a member
     secrets: bool | None = None  # three secrets of the node must be deleted to replace its member
     csrs: str = ""  # API path of certificate signing requests
+    rollout_delays_certificates: bool = False  # the operator issues none until its rollout has ended
 
 
 def recognise(version: str) -> Release:
@@ -72,7 +74,8 @@ def recognise(version: str) -> Release:
     release = _release(version)
     if release is None or release < OLDEST:
         return Release()
-    return Release(guard=release >= GUARD_SINCE, secrets=True, csrs=V1 if release >= V1_SINCE else V1BETA1)
+    csrs = V1 if release >= V1_SINCE else V1BETA1
+    return Release(release >= GUARD_SINCE, True, csrs, release >= DELAYED_CERTIFICATES_SINCE)
 
 
 def ovn(version: str, way: RestoreScriptVariant) -> Ovn | None:

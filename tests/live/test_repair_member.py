@@ -9,7 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from etcdtui.cli import headless
 from etcdtui.errors import NotAllowed
+from etcdtui.model.advice.risks import list_disturbances
 from etcdtui.model.cluster.health import Level
 from etcdtui.model.diagnosis.report import Cause, Examination, examine
 from etcdtui.openshift import quorum_guard
@@ -18,6 +20,7 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, StepState
+from etcdtui.refusals import Refusal
 from etcdtui.remote import lock
 from tests.live.guiding import keys_of
 from tests.live.killing import Victim
@@ -169,3 +172,22 @@ def test_nothing_is_repaired_while_somebody_else_changes_the_cluster(cluster: Wa
         lock.lift(runner, layout, other.run, GIVE_UP)
     assert done.returncode == 2 and "anna@desk" in done.stdout, done.stdout + done.stderr
     assert not cluster.look().member(M3).well
+
+
+@pytest.mark.long
+def test_node_whose_update_is_stuck_is_repaired_by_typing_but_not_by_yes(
+    lab: Lab, cluster: Watched, tmp_path: Path
+) -> None:
+    lab.do("pool-rollout", M3)
+    try:
+        lab.do("stop", M3)
+        cluster.until(lambda s: not s.member(M3).votes and bool(list_disturbances(s.view, M3)))
+        argv = [sys.executable, "-m", "etcdtui", "fix", M3, "--yes", "--config", str(lab.config)]
+        done = subprocess.run(argv, capture_output=True, text=True, timeout=GIVE_UP, check=False)
+        assert done.returncode == 2 and headless.ON_SCREEN in done.stdout, done.stdout + done.stderr
+        made = repair_of(cluster.cluster, Operations(cluster.cluster, tmp_path), M3)
+        assert [risk.key for risk in made.decided.accept] == [Refusal.UPDATE_RUNNING]
+        finished = Repairing(cluster, made, Journal(tmp_path / "journal")).run()
+        assert finished.ending is Ending.DONE, finished.sentence
+    finally:
+        lab.do("pool-updated")

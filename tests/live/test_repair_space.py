@@ -8,19 +8,25 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.advice.defragmentation import database_of
+from etcdtui.etcd.commands import etcdctl
+from etcdtui.model.advice.defragmentation import database_of, is_only_full
 from etcdtui.model.cluster.etcd_versions import defragmentation_defect
 from etcdtui.model.cluster.health import MemberHealth
+from etcdtui.procedures.backup.plan import BackupRequest
+from etcdtui.procedures.engine.procedure import Finished
 from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.planning import PlanRequest
 from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
+from etcdtui.refusals import Refusal
 from tests.live.guiding import keys_of
 from tests.live.labs import Lab
 from tests.live.repairing import Repairing, killed, resumed
 from tests.live.versions import FOUND, VERSIONS
 from tests.live.watched import Watched, watched
+from tests.waiting import GIVE_UP
 
 pytestmark = pytest.mark.live
 
@@ -44,19 +50,57 @@ def cluster(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterat
         yield watch
 
 
+def carry_out(watch: Watched, request: PlanRequest, folder: Path) -> Finished:
+    made = Operations(watch.cluster, folder).plan(request, watch.cluster.look_again(GIVE_UP))
+    return Repairing(watch, made, Journal(folder / "journal")).run()
+
+
 def free(row: MemberHealth) -> bool:
     database = database_of(row)
     return database is not None and database.worthwhile
 
 
 @pytest.mark.skipif(not DEFECTIVE, reason="needs an etcd that a defragmentation can corrupt, such as 3.5.1")
-def test_defragmentation_of_an_etcd_that_it_can_corrupt_is_refused(tmp_path: Path) -> None:
-    with (
-        Lab(etcd_dir=DEFECTIVE[-1], keys=300) as lab,
-        watched(lab, tmp_path) as watch,
-        pytest.raises(NotAllowed, match="a crash during a defragmentation can corrupt it"),
-    ):
-        Operations(watch.cluster, tmp_path).plan(DefragmentRequest(), watch.healthy().view)
+def test_defective_etcd_is_defragmented_after_a_backup_and_a_phrase(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
+    with Lab(etcd_dir=DEFECTIVE[-1], keys=300) as lab, watched(lab, tmp_path) as watch:
+        lab.do("fragment")
+        watch.until(lambda s: all(map(free, s.health.members)))
+        with pytest.raises(NotAllowed) as refusal:
+            carry_out(watch, DefragmentRequest(), tmp_path)
+        assert refusal.value.code is Refusal.NO_BACKUP
+        assert carry_out(watch, BackupRequest(), tmp_path).ending is Ending.DONE
+        assert carry_out(watch, DefragmentRequest(), tmp_path).ending is Ending.DONE
+        assert not any(map(free, watch.healthy().health.members))
+
+
+@pytest.mark.long
+def test_keys_that_fill_the_quota_are_deleted_and_the_second_repair_ends_the_alarm(tmp_path: Path) -> None:
+    """During a rollout, which cannot end under the alarm."""
+    with Lab(keys=300) as lab, watched(lab, tmp_path) as watch:
+        host, access = watch.cluster.etcdctl()
+        urls = [endpoint.url for endpoint in watch.healthy().view.endpoints]
+
+        def run_etcdctl(*words: str, stdin: bytes = b"") -> bool:
+            argv = etcdctl(access, *words, endpoints=urls)
+            return watch.cluster.runner(host).run(argv, timeout=GIVE_UP, stdin=stdin).ok
+
+        def repair() -> Finished:
+            seen = watch.until(lambda s: all(r.current and is_only_full(r) for r in s.health.members))
+            return carry_out(watch, RepairRequest(seen.health.members[0].member.id), tmp_path)
+
+        for number in range(40):
+            assert run_etcdctl("put", f"/kubernetes.io/events/{number}", stdin=b"x" * (1 << 20))
+        lab.do("tight-quota")
+        assert not run_etcdctl("put", "one more", "x")
+        lab.do("progressing")
+        assert repair().code is Refusal.DATABASE_FULL
+        assert run_etcdctl("del", "--prefix", "/kubernetes.io/events/")
+        watch.cluster.look_again(GIVE_UP)
+        finished = repair()
+        assert finished.ending is Ending.DONE, finished.sentence
 
 
 def test_free_pages_are_given_back_the_leader_last(cluster: Watched, tmp_path: Path) -> None:

@@ -50,6 +50,13 @@ def fill_database(lab: Supervisor) -> str:
     raise NotAllowed("The database has not reached its quota.")
 
 
+@action("tight-quota", On.LAB)
+def tight_quota(lab: Supervisor) -> str:
+    """Halve the room that the keys need: the next write raises the alarm, and only deletions end it."""
+    _with_quota(lab, str(min(_size(lab, name) for name in _names(lab)) // 2))
+    return "The database is over its quota."
+
+
 @action("roomy-quota", On.LAB)
 def roomy_quota(lab: Supervisor) -> str:
     """Give the database its usual quota again; an alarm that was raised stays."""

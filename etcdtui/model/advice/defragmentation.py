@@ -10,8 +10,9 @@ from etcdtui.model.cluster.etcd_versions import defragmentation_defect
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState, in_words, judge
 from etcdtui.model.cluster.member_state import LAGGING
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.cluster.view import FRESH_API, FRESH_ETCDCTL, ClusterView
-from etcdtui.text import clean, grouped, listed, size
+from etcdtui.model.cluster.view import FRESH_ETCDCTL, ClusterView
+from etcdtui.refusals import Refusal
+from etcdtui.text import clean, grouped, size
 
 # bytes; with less gain, or below this share, a defragmentation is not worth the pause of the member
 LEAST_GAIN = 8 << 20
@@ -70,32 +71,40 @@ def may_defragment(
     row = health.member(member_id)
     if row is None:
         return CheckResult(False, f"The member list has no member {member_id:x}.")
-    reason = next(_reasons(view, health, row, out_of_space, leads), "")
-    if reason:
-        return CheckResult(False, f"{row.member.label} is not defragmented now: {reason}")
+    for code, reason in _list_obstacles(view, health, row, out_of_space, leads):
+        return CheckResult(False, f"{row.member.label} is not defragmented now: {reason}", code=code)
     return CheckResult(True, "All members are healthy and close behind the leader.")
 
 
-def _reasons(
+def _list_obstacles(
     view: ClusterView, health: ClusterHealth, row: MemberHealth, out_of_space: bool, leads: bool
-) -> Iterator[str]:
+) -> Iterator[tuple[Refusal, str]]:
+    """Each with its way on."""
     if view.members.current(view.now, FRESH_ETCDCTL) is None:
-        yield "the member list is not known now."
+        yield Refusal.STALE_DATA, "the member list is not known now. Try again when it is shown."
+    # A replacement writes to the API, and so would wait for the end of the alarm.
+    last = " If it is lost, free space by hand: :help maintenance" if out_of_space else ""
     for one in health.members:
         name = one.member.label
         if one.member.learner:
-            yield f"{name} is a learner and still takes over the data."
+            yield Refusal.QUORUM_AT_RISK, f"{name} is a learner. Wait until it votes, or diagnose it.{last}"
         elif not one.current or not (one.well or (out_of_space and is_only_full(one))):
-            yield f"{name} {in_words(one.state)}."
+            yield Refusal.QUORUM_AT_RISK, f"{name} {in_words(one.state)}. Repair that first.{last}"
         elif one.lag is None:
-            yield f"how far {name} is behind the leader is not known."
+            yield Refusal.STALE_DATA, f"how far {name} is behind the leader is not known. Try again."
         elif one.lag > LAGGING:
-            yield f"{name} is {grouped(one.lag)} entries behind the leader."
+            behind = f"{name} is {grouped(one.lag)} entries behind the leader."
+            yield Refusal.QUORUM_AT_RISK, f"{behind} Wait for it, or diagnose it: enter on its row."
     if not leads and row.role == "leader" and len(health.members) > 1:
-        yield "it leads, and every write would wait for it."
-    yield from _no_room(row)
-    if not out_of_space:  # else their progress cannot be stored, and they wait for this repair
-        yield from list_rollouts(view)
+        yield (
+            Refusal.MEMBER_LEADS,
+            "it leads, and every write would wait for it. End this run, and plan again.",
+        )
+    facts = row.host.facts.value if row.host else None
+    disk, database = facts.data_disk if facts else None, database_of(row)
+    if disk is not None and database is not None and disk.free < database.used + ROOM:
+        lack = f"its new file takes {size(database.used)}, and only {size(disk.free)} are free."
+        yield Refusal.DISK_FULL, f"{lack} Free space on its host: sudo du -xh /var"
 
 
 def is_only_full(row: MemberHealth) -> bool:
@@ -103,31 +112,8 @@ def is_only_full(row: MemberHealth) -> bool:
     return row.state is MemberState.ALARM and row.status is not None and row.status.alarms == (NOSPACE,)
 
 
-def _no_room(row: MemberHealth) -> Iterator[str]:
-    facts = row.host.facts.value if row.host else None
-    disk, database = facts.data_disk if facts else None, database_of(row)
-    if disk is not None and database is not None and disk.free < database.used + ROOM:
-        yield (
-            f"it writes a new file of {size(database.used)} beside the old one, and only {size(disk.free)} "
-            "are free."
-        )
-
-
-def list_rollouts(view: ClusterView) -> Iterator[str]:
-    """What may restart a member, by the API; a clause for each."""
-    facts = view.api.current(view.now, FRESH_API)
-    if facts is None:
-        return
-    rolling = [one.name for one in facts.operators if one.name == "etcd" and one.progressing]
-    if rolling:
-        yield "the etcd operator is rolling out a change."
-    busy = [clean(node.name, 100) for node in facts.nodes if node.update or node.deleting]
-    if busy:
-        yield f"{listed(busy)} is being updated or deleted."
-
-
 def defects(health: ClusterHealth) -> tuple[str, ...]:
-    """Known defects of the running etcd versions that forbid a defragmentation, a sentence for each."""
+    """Known defects of the running etcd versions that a defragmentation can trigger, a sentence for each."""
     versions = sorted({row.status.version for row in health.members if row.status})
     found = ((version, defragmentation_defect(version)) for version in versions)
     return tuple(

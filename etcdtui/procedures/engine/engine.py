@@ -53,6 +53,7 @@ from etcdtui.text import clean, counted, listed
 __all__ = ["Engine", "Intervals", "Jobs"]
 
 TIDY = 5.0  # seconds for deleting the record of an ended job from its host
+FINAL = {Refusal.DATABASE_FULL}  # no retry can pass: the run ends, and makes room for a new plan
 
 
 class Engine:
@@ -284,9 +285,10 @@ class _StepSequence:
         reason, code = refusal.reason, refusal.code
         if isinstance(step.action, HostJob) and past.announced and self._executor.began(step, past):
             raise Retry  # the job had started after all; the precheck failed because of it
-        if not self._session.history.touched:
+        touched = self._session.history.touched
+        if not touched or code in FINAL:
             self._session.change(step, StepState.FAILED, reason)
-            raise EndRun(Ending.REFUSED, reason, code)
+            raise EndRun(Ending.FAILED if touched else Ending.REFUSED, reason, code)
         answer = self._session.ask(step, StepState.FAILED, reason, (Choice.RETRY, Choice.STOP))
         if answer.choice is Choice.RETRY:
             raise Retry

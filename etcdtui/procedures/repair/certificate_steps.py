@@ -30,10 +30,12 @@ from etcdtui.procedures.replace.operator_steps import (
     uid_of,
 )
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.text import counted, listed
 
 ROLLOUT = 3600.0  # seconds; every member is restarted, one after another
 USUAL = 900.0
+_LOG = "oc logs -n openshift-etcd-operator deploy/etcd-operator"
 _KINDS = {Port.CLIENT: ("serving", "serving-metrics"), Port.PEER: ("peer",)}
 
 
@@ -47,13 +49,16 @@ def decide(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> Repai
             f"{decided.what}. No etcd operator of OpenShift is there that could make a new one.",
             NEW_CERTIFICATE,
         ) from exc
+    issues = _issues_now(world)
+    if not issues.allowed:
+        raise NotAllowed(issues.reason, code=issues.code)
     names = _expiring(world, decided) if decided.cause is Cause.EXPIRES else _shown(probe, decided)
     secrets = {name: uid for name in names if (uid := uid_of(api, operators.secret_path(name)))}
     if not secrets:
         raise NotAllowed(
-            f"The secrets of {decided.name}'s certificates are gone: the etcd operator is making new ones.",
-            "Watch its rollout; if it stands still, read its log: oc logs -n openshift-etcd-operator "
-            "deploy/etcd-operator",
+            f"The secrets of {decided.name}'s certificates are gone, and new ones are not there yet.",
+            f"Wait a minute for the etcd operator, then read its log: {_LOG}",
+            code=Refusal.NOTHING_TO_DO,
         )
     spec = etcd.get("spec")
     release = recognise(parse_version(api.get(VERSION))[0])
@@ -66,6 +71,21 @@ def decide(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> Repai
         and not quorum_guard.is_off(etcd),
         overrides=spec.get("unsupportedConfigOverrides") if isinstance(spec, dict) else None,
         latest=operators.parse_rollout(etcd).latest,
+    )
+
+
+def _issues_now(world: ClusterAccess) -> CheckResult:
+    """The operator would replace a deleted secret now."""
+    api = world.objects()
+    release = recognise(parse_version(api.get(VERSION))[0])
+    rollout = operators.parse_rollout(api.get(ETCD))
+    if rollout.done or not release.rollout_delays_certificates:
+        return CheckResult(True, "The etcd operator can issue certificates.")
+    return CheckResult(
+        False,
+        f"The etcd operator issues no certificate before its rollout has ended. {rollout.sentence} Try again "
+        "then. If it is stuck, see “A stuck rollout” in: etcdtui help diagnosis",
+        code=Refusal.ROLLOUT_RUNNING,
     )
 
 
@@ -86,9 +106,13 @@ def _expiring(world: ClusterAccess, decided: RepairDecision) -> list[str]:
 def steps(decided: RepairDecision) -> tuple[Step, ...]:
     """The guard stays off until every member has its new revision, because
     the operator counts one as unhealthy."""
-    off = guard_off("Turn off the quorum guard until the new certificates are rolled out?")
+    prompt = "Turn off the quorum guard until the new certificates are rolled out?"
     return (
-        *((replace(off, needs_screen=True, prechecks=_before(decided)),) if decided.guard else ()),
+        *(
+            (replace(guard_off(*_before(decided), prompt=prompt), needs_screen=True),)
+            if decided.guard
+            else ()
+        ),
         _delete(decided, decided.secrets),
         _watch(decided, decided.latest),
         *((guard_on(decided.overrides),) if decided.guard else ()),
@@ -96,7 +120,7 @@ def steps(decided: RepairDecision) -> tuple[Step, ...]:
 
 
 def _before(decided: RepairDecision) -> tuple[Check, ...]:
-    return (checks.undisturbed(decided), checks.others_healthy(decided), checks.still(decided))
+    return (checks.undisturbed(decided), checks.others_healthy(decided), _issues_now, checks.still(decided))
 
 
 def _delete(decided: RepairDecision, secrets: Mapping[str, str]) -> Step:
@@ -145,8 +169,7 @@ def _watch(decided: RepairDecision, before: int) -> Step:
             rolled_out,
             ROLLOUT,
             usual_seconds=USUAL,
-            alternatives="If it stands still, read the operator's log: oc logs -n openshift-etcd-operator "
-            "deploy/etcd-operator",
+            alternatives=f"If it stands still, read the operator's log: {_LOG}",
         ),
         estimate=USUAL,
         skippable=False,

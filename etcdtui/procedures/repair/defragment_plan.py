@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, NotFound, NothingToDo
@@ -15,17 +15,21 @@ from etcdtui.model.advice.defragmentation import (
     is_only_full,
     may_defragment,
 )
+from etcdtui.model.advice.risks import Acceptance, describe_defect, list_disturbances
 from etcdtui.model.cluster.health import advise_access, judge
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.problems import ACCESS
 from etcdtui.openshift.operators import NO_DEFRAGMENTATION
+from etcdtui.procedures.accept_steps import ask_to_accept, summarise, undisturbed
 from etcdtui.procedures.engine.debug_pods import opening
 from etcdtui.procedures.engine.procedure import ClusterAccess, Gate, Labelled, Procedure, Step
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.repair import defragment_steps as defragment
 from etcdtui.procedures.repair.defragment_steps import Turn
 from etcdtui.procedures.repair.refusals import refuse_everywhere
+from etcdtui.procedures.replace.checks import fresh_backup
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.text import counted, listed, size
 
 KIND = "defragment"
@@ -34,6 +38,7 @@ KIND = "defragment"
 @dataclass(frozen=True, slots=True)
 class DefragmentDecision:
     turns: tuple[Turn, ...]
+    accept: tuple[Acceptance, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,9 +73,6 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str) -> Proce
             f"A defragmentation alone does not end the alarm {NOSPACE}.",
             f"Repair it with F on a member, or: etcdtui fix {full.member.label}",
         )
-    known = defects(health)
-    if known:
-        raise NotAllowed(f"These members are not defragmented: {' '.join(known)}")
     sizes = ", ".join(f"{row.member.label} {database.sentence}" for row, database in databases.items())
     worth = [row for row, database in databases.items() if database.worthwhile]
     if not worth:
@@ -79,7 +81,13 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str) -> Proce
         )
     verdict = may_defragment(view, worth[0].member.id, leads=True)
     if not verdict.allowed:
-        raise NotAllowed(verdict.reason, "Repair that first: a defragmentation takes one member away.")
+        raise NotAllowed(verdict.reason, code=verdict.code)
+    accept = list_disturbances(view)
+    if defect := " ".join(defects(health)):
+        backup = fresh_backup(world)
+        if not backup.allowed:
+            raise NotAllowed(defect, backup.reason, code=backup.code)
+        accept += (describe_defect(view.name, defect),)
     try:
         turns = defragment.turns_of(view, world, [row.member.id for row in worth])
     except EtcdTuiError as exc:
@@ -90,7 +98,7 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str) -> Proce
         else ()
     )
     reasons = (f"Databases: {sizes}.", *alone, *_by_itself(view, world))
-    return build(procedure_id, view.name, DefragmentDecision(turns), reasons)
+    return build(procedure_id, view.name, DefragmentDecision(turns, accept), reasons)
 
 
 def _by_itself(view: ClusterView, world: ClusterAccess) -> tuple[str, ...]:
@@ -115,16 +123,25 @@ def gains(turns: tuple[Turn, ...]) -> Labelled:
     return tuple((turn.name, f"{size(turn.database.gain)} of {size(turn.file)}") for turn in turns)
 
 
+def _ask_to_accept(risk: Acceptance) -> Step:
+    step = ask_to_accept(risk)
+    return replace(step, prechecks=(fresh_backup,)) if risk.key == Refusal.VERSION_DEFECT else step
+
+
 def build(
     procedure_id: str, cluster: str, decided: DefragmentDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
     turns = decided.turns
     names = [turn.name for turn in turns]
+    quiet = undisturbed(decided.accept)
     first = Step(
         key="check",
         title="Check that members may be defragmented",
         why="One member at a time does not respond for a moment: all others must be healthy.",
-        prechecks=(defragment.may_begin([turn.member for turn in turns], out_of_space=False, leads=True),),
+        prechecks=(
+            defragment.may_begin([turn.member for turn in turns], out_of_space=False, leads=True),
+            quiet,
+        ),
         gate=Gate(
             GateKind.CONFIRM,
             prompt=f"Defragment {counted(len(turns), 'member')}, one after another?",
@@ -133,7 +150,12 @@ def build(
         ),
         skippable=False,
     )
-    steps = (first, *defragment.steps(turns), defragment.summary_step(turns))
+    steps = (
+        *map(_ask_to_accept, decided.accept),
+        first,
+        *defragment.steps(turns, quiet),
+        defragment.summary_step(turns),
+    )
     return Procedure(
         KIND,
         procedure_id,
@@ -142,7 +164,7 @@ def build(
         decided,
         steps,
         reasons,
-        summary=gains(turns),
+        summary=(*gains(turns), *summarise(decided.accept)),
         changed=lambda _, history: defragment.tell_progress(turns, history),
         noun="defragmentation",
     )

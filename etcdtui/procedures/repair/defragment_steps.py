@@ -17,6 +17,7 @@ from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import (
+    Check,
     ClusterAccess,
     Goal,
     HostCommand,
@@ -88,10 +89,11 @@ def turns_of(view: ClusterView, world: ClusterAccess, members: Sequence[int]) ->
     return tuple(made)
 
 
-def steps(turns: Sequence[Turn], *, out_of_space: bool = False) -> tuple[Step, ...]:
-    """Two steps for each member: transfer leadership if it leads then, and defragment it."""
+def steps(turns: Sequence[Turn], *also: Check, out_of_space: bool = False) -> tuple[Step, ...]:
+    """Two steps for each member: transfer leadership if it leads then, and defragment it. ``also`` are
+    further checks before each."""
     return tuple(
-        step
+        replace(step, prechecks=(*step.prechecks, *also))
         for turn in turns
         for step in (
             *((_lead(turn, turn.hand_over, out_of_space),) if turn.hand_over else ()),

@@ -30,6 +30,7 @@ from etcdtui.procedures.host_query import look
 from etcdtui.procedures.repair import member_checks as checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.text import clean, counted, size
 
 ASK = 40.0  # seconds for measuring disk usage
@@ -89,7 +90,7 @@ def _remove(decided: RepairDecision, ours: Sequence[Usage]) -> Step:
             action="Delete",
         ),
         needs_screen=True,
-        prechecks=(checks.undisturbed(decided), checks.still(decided), _still_superseded(decided, ours)),
+        prechecks=(checks.still(decided), _still_superseded(decided, ours)),
         already_done=_has_room(decided),
         cancel="Stops. What is deleted stays so, the rest stays.",
         changes=(Change("superseded data were deleted", host=decided.host),),
@@ -104,7 +105,11 @@ def _still_superseded(world: StepContext, decided: RepairDecision, ours: Sequenc
     allowed = {one.path for one in superseded(world.look_at_places(ASK), decided.host, old)}
     lost = [one.path for one in ours if one.path not in allowed]
     if lost:
-        return CheckResult(False, f"{clean(lost[0])} is needed by now: its copy off the cluster is not seen.")
+        return CheckResult(
+            False,
+            f"{clean(lost[0])} is needed by now: its copy off the cluster is not seen. Plan again.",
+            code=Refusal.NO_BACKUP,
+        )
     return CheckResult(True, "All of it is superseded.")
 
 

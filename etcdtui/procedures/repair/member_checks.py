@@ -7,14 +7,16 @@ from collections.abc import Callable
 from etcdtui.model.advice.member_return import back
 from etcdtui.model.cluster.health import in_words, judge
 from etcdtui.model.cluster.quorum import CheckResult, quorum_of
-from etcdtui.model.cluster.view import FRESH_API, FRESH_ETCDCTL, ClusterView
+from etcdtui.model.cluster.view import FRESH_ETCDCTL, ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.diagnosis.report import examine
 from etcdtui.openshift.host.repair_scripts import HostState, parse_state, state_script
+from etcdtui.procedures import accept_steps
 from etcdtui.procedures.engine.deferred import deferred
-from etcdtui.procedures.engine.procedure import ClusterAccess, StepContext
+from etcdtui.procedures.engine.procedure import Check, ClusterAccess, StepContext
 from etcdtui.procedures.host_query import look, unknown
 from etcdtui.procedures.repair.member_decision import RepairDecision
+from etcdtui.refusals import Refusal
 from etcdtui.text import listed
 
 ASK = 20.0  # seconds for one request to a host
@@ -39,19 +41,11 @@ def still(world: StepContext, decided: RepairDecision) -> CheckResult:
             f"The manifest is on {decided.host}, but its kubelet runs no etcd. Read why there: "
             "sudo journalctl -u kubelet",
         )
-    return CheckResult(False, f"The cause is another one by now: {found.sentence}")
+    return CheckResult(False, f"The cause is another one by now: {found.sentence} Plan the repair again.")
 
 
-@deferred
-def undisturbed(world: StepContext, decided: RepairDecision) -> CheckResult:
-    """The node is not being updated or deleted, during which etcd must not be started."""
-    view = world.view()
-    facts = view.api.current(view.now, FRESH_API)
-    node = facts.node(decided.name) if facts else None
-    if node is not None and (node.update or node.deleting):
-        how = "deleted" if node.deleting else "updated"
-        return CheckResult(False, f"The node {decided.name} is being {how}: wait until that has ended.")
-    return CheckResult(True, "Nobody works on its node.")
+def undisturbed(decided: RepairDecision) -> Check:
+    return accept_steps.undisturbed(decided.accept, decided.name)
 
 
 def in_member_list(decided: RepairDecision) -> Callable[[ClusterAccess], CheckResult]:
@@ -62,7 +56,11 @@ def in_member_list(decided: RepairDecision) -> Callable[[ClusterAccess], CheckRe
         told = view.members.current(view.now, FRESH_ETCDCTL)
         voting = any(row.votes and row.current for row in judge(view).members)
         if told is None or not voting:
-            return CheckResult(False, "No quorum tells which members there are.")
+            return CheckResult(
+                False,
+                "No quorum tells which members there are. Plan the repair again.",
+                code=Refusal.NO_QUORUM,
+            )
         if all(member.id != decided.member for member in told.members):
             return CheckResult(False, f"{decided.name} is not in the member list any more: leave it off.")
         return CheckResult(True, f"{decided.name} is in the member list.")
@@ -90,7 +88,11 @@ def spared(view: ClusterView, member: int, cause: Cause) -> CheckResult:
     if not voting:
         return CheckResult(True, "There is no quorum to lose.")
     away = listed([f"{row.member.label} {in_words(row.state)}" for row in others if row not in voting])
-    return CheckResult(False, f"Its container is not ended now: {told}. {away}. Repair that first.")
+    return CheckResult(
+        False,
+        f"Its container is not ended now: {told}. {away}. Repair that first.",
+        code=Refusal.QUORUM_AT_RISK,
+    )
 
 
 @deferred
@@ -99,7 +101,11 @@ def others_healthy(world: StepContext, decided: RepairDecision) -> CheckResult:
     rows = [row for row in judge(world.view()).members if row.member.id != decided.member]
     away = [f"{row.member.label} {in_words(row.state)}" for row in rows if not row.well]
     if away:
-        return CheckResult(False, f"Every member would be restarted, and {listed(away)}.")
+        return CheckResult(
+            False,
+            f"Every member would be restarted, and {listed(away)}. Repair that first.",
+            code=Refusal.QUORUM_AT_RISK,
+        )
     return CheckResult(True, "All other members are healthy.")
 
 

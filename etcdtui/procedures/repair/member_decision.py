@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from etcdtui.model.advice.risks import Acceptance
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.openshift.host.disk_usage import Usage
 from etcdtui.openshift.paths import Layout
@@ -33,3 +34,4 @@ class RepairDecision:
     latest: int = 0  # the operator's revision before that
     guard: bool = False  # the quorum guard has to be turned off
     overrides: Any = None  # the operator's previous ``unsupportedConfigOverrides``
+    accept: tuple[Acceptance, ...] = ()

@@ -7,12 +7,14 @@ from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, NothingToDo
 from etcdtui.model.advice.next_step import advise_member
+from etcdtui.model.advice.risks import list_disturbances
 from etcdtui.model.cluster.health import Level, in_words, judge
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.model.diagnosis.causes import Advice, Cause
 from etcdtui.model.diagnosis.report import Examination, examine
 from etcdtui.monitoring.diagnoses import diagnose_members
+from etcdtui.procedures.accept_steps import ask_to_accept, summarise
 from etcdtui.procedures.engine.debug_pods import opening
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.node_csrs.plan import CsrRequest
@@ -76,6 +78,8 @@ class RepairRequest:
         decided = RepairDecision(
             member_id, row.member.name, host, found.cause, found.trouble, world.layout_of(host)
         )
+        if repair.guarded:
+            decided = replace(decided, accept=list_disturbances(view, decided.name))
         try:
             decided = repair.decide(world, probe, decided)
         except EtcdTuiError as exc:
@@ -97,9 +101,9 @@ def build(
         cluster,
         f"Repair {decided.name} in {cluster}",
         decided,
-        steps,
+        (*map(ask_to_accept, decided.accept), *steps),
         reasons,
-        summary=(("Cause", decided.what), ("Repair", _repair(steps))),
+        summary=(("Cause", decided.what), ("Repair", _repair(steps)), *summarise(decided.accept)),
         noun="repair",
     )
 

@@ -26,13 +26,14 @@ class Repair:
 
     decide: Callable[[ClusterAccess, Probe, RepairDecision], RepairDecision]
     steps: Callable[[RepairDecision], tuple[Step, ...]]
+    guarded: bool = True  # an update or deletion of the node speaks against it
 
 
 _KUBELET = Repair(start.decide_kubelet, start.kubelet_steps)
 _CONTAINER = Repair(start.decide_container, start.container_steps)
 _CERTIFICATE = Repair(certificates.decide, certificates.steps)
 _CLOCK = Repair(clock.decide, clock.steps)
-_DISK = Repair(disk.decide, disk.steps)
+_DISK = Repair(disk.decide, disk.steps, guarded=False)
 
 REPAIRS: dict[Cause, Repair] = {
     Cause.PROCESS_ENDED: _KUBELET,

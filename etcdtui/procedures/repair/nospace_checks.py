@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from etcdtui.etcd import stderr_causes as causes
 from etcdtui.model.advice.defragmentation import NOSPACE, database_of
+from etcdtui.model.cluster.etcd_versions import deletes_over_quota
 from etcdtui.model.cluster.health import MemberHealth, judge
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
-from etcdtui.procedures.engine.procedure import Reporter, StepContext
+from etcdtui.procedures.engine.procedure import Gate, Reporter, StepContext
+from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.text import clean, grouped, listed, size
 
 ASK = 15.0  # seconds for one command
@@ -30,8 +33,16 @@ def only_nospace(world: StepContext) -> CheckResult:
     if raised == {NOSPACE}:
         return CheckResult(True, f"The alarm {NOSPACE} is raised.")
     if raised:
-        return CheckResult(False, f"{listed(sorted(raised))} is raised: etcd disarms all at once.")
-    return CheckResult(False, f"The alarm {NOSPACE} is not raised any more: nothing is left to do.")
+        return CheckResult(
+            False,
+            f"{listed(sorted(raised))} is raised: etcd disarms all at once. Compare the data first: :hashes",
+            code=Refusal.OTHER_ALARM,
+        )
+    return CheckResult(
+        False,
+        f"The alarm {NOSPACE} is not raised any more: nothing is left to do.",
+        code=Refusal.NOTHING_TO_DO,
+    )
 
 
 def no_alarm(world: StepContext) -> CheckResult:
@@ -43,21 +54,45 @@ def no_alarm(world: StepContext) -> CheckResult:
 
 
 def below_quota(world: StepContext) -> CheckResult:
-    """Every database has room below its quota."""
-    full = []
-    for row in judge(world.view()).members:
-        database, quota = database_of(row), _quota(row)
-        if database is None:
-            return CheckResult(False, f"{row.member.label} does not tell the size of its database.")
-        if quota and database.file > MARGIN * quota:
-            full.append(f"{row.member.label} {size(database.file)} of {size(quota)}")
-    if full:
-        return CheckResult(
-            False,
-            f"Too little was freed: {', '.join(full)}. The keys themselves fill it: delete what is needless "
-            "(events, old resources; deletions are accepted), then try again.",
-        )
-    return CheckResult(True, "Every member has room below its quota.")
+    """Every database file is below its quota: etcd takes writes up to there."""
+    rows = judge(world.view()).members
+    for row in rows:
+        if database_of(row) is None:
+            silent = f"{row.member.label} does not tell the size of its database. Try again when it responds."
+            return CheckResult(False, silent, code=Refusal.STALE_DATA)
+    if not (full := _list_fuller(rows, 1.0)):
+        return CheckResult(True, "Every member has room below its quota.")
+    if all(deletes_over_quota(row.status.version) for row in rows if row.status):
+        how = "oc delete events -A --all"
+    else:
+        how = "etcdctl del --prefix /kubernetes.io/events/ (before 3.5.7 etcd refuses oc delete)"
+    return CheckResult(
+        False,
+        f"Too little was freed: {full}. Delete what is needless, such as events: {how}. Then repair again "
+        "(F, or etcdtui fix): only a new compaction frees the deleted keys.",
+        code=Refusal.DATABASE_FULL,
+    )
+
+
+def ask_if_tight(world: StepContext) -> Gate:
+    """A warning before the disarm, if the alarm may soon return."""
+    if not (tight := _list_fuller(judge(world.view()).members, MARGIN)):
+        return Gate()
+    return Gate(
+        GateKind.CONFIRM,
+        prompt="Disarm the alarm? Little room is left, and it may soon return.",
+        facts=(("Database", tight), ("Then", "delete what is needless, and :defrag")),
+        action="Disarm",
+    )
+
+
+def _list_fuller(rows: Sequence[MemberHealth], share: float) -> str:
+    """The members whose file takes this share of the quota or more, with both sizes."""
+    return ", ".join(
+        f"{row.member.label} {size(database.file)} of {size(quota)}"
+        for row in rows
+        if (database := database_of(row)) and (quota := _quota(row)) and database.file >= share * quota
+    )
 
 
 def _quota(row: MemberHealth) -> int | None:

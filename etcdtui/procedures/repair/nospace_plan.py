@@ -13,11 +13,13 @@ from typing import ClassVar
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.etcd.commands import alarm_disarm, compact, get_at, put
 from etcdtui.etcd.commands import delete as delete_key
-from etcdtui.model.advice.defragmentation import NOSPACE, defects, list_rollouts, may_defragment
+from etcdtui.model.advice.defragmentation import NOSPACE, defects, may_defragment
+from etcdtui.model.advice.risks import describe_defect, list_disturbances
 from etcdtui.model.cluster.backup_inventory import last_proven
 from etcdtui.model.cluster.health import MemberHealth, judge
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.procedures.accept_steps import ask_to_accept, summarise
 from etcdtui.procedures.backup import plan as backup
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.engine.changes import Change
@@ -39,6 +41,7 @@ from etcdtui.procedures.repair import nospace_checks as checks
 from etcdtui.procedures.repair.backup_first import backup_first
 from etcdtui.procedures.repair.refusals import refuse_everywhere
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.text import age, grouped, listed, size
 
 KIND = "nospace"
@@ -86,11 +89,12 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str, now: flo
         raise NotAllowed(
             f"{listed(sorted(alarms))} are raised together, and etcd disarms all alarms at once.",
             "Compare the members' data first (:hashes), and replace the one that differs.",
+            code=Refusal.OTHER_ALARM,
         )
     voters = [row for row in health.members if not row.member.learner]
     verdict = may_defragment(view, voters[0].member.id, out_of_space=True, leads=True)
     if not verdict.allowed:
-        raise NotAllowed(verdict.reason, "Repair that first: a defragmentation takes one member away.")
+        raise NotAllowed(verdict.reason, code=verdict.code)
     try:
         decided = _decide(view, world, rows)
         turns = defragment.turns_of(view, world, [row.member.id for row in voters])
@@ -103,8 +107,8 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str, now: flo
     except NotAllowed as exc:
         reasons += [f"No backup can be taken first: {exc.message}", _tell_last_backup(view)]
     made = build(procedure_id, view.name, decided, tuple(reasons))
-    if rollout := next(list_rollouts(view), ""):
-        return replace(made, summary=(*made.summary, ("Caution", f"{rollout} A member may restart")))
+    if frozen := list_disturbances(view):  # no progress can be stored, so they wait for this repair
+        return replace(made, summary=(*made.summary, ("Caution", frozen[0].sentence)))
     return made
 
 
@@ -151,10 +155,11 @@ def build(
 ) -> Procedure:
     turns = decided.turns
     lacking = _list_lacking(decided)
+    risks = (describe_defect(cluster, decided.defect),) if decided.defect else ()
     steps = (
         *backup_first(procedure_id, cluster, decided.backup),
         *_compact(decided, turns, lacking),
-        *((_risk(cluster, decided),) if decided.defect else ()),
+        *(replace(ask_to_accept(risk), key="risk") for risk in risks),  # its key in released records
         *defragment.steps(turns, out_of_space=True),
         _disarm(decided),
         _write(decided),
@@ -165,7 +170,7 @@ def build(
         ("Alarm", f"{NOSPACE}: nothing can be written"),
         ("Database", f"{size(largest)} on {listed([turn.name for turn in turns])}"),
         *(lacking or (("Backup", "taken first"),)),
-        *((("Risk", decided.defect),) if decided.defect else ()),
+        *summarise(risks),
     )
     title = f"End the alarm {NOSPACE} in {cluster}"
     return Procedure(
@@ -241,17 +246,6 @@ def _compact(
     return defragment.adapt_to_pod(job), wait
 
 
-def _risk(cluster: str, decided: SpaceDecision) -> Step:
-    return Step(
-        key="risk",
-        title="Accept the risk of this version",
-        why=f"{decided.defect} Without a defragmentation the alarm stays, and nothing can be written. Do not "
-        "restart a member until this is over.",
-        gate=Gate(GateKind.PHRASE, cluster, f"{decided.defect} Type {cluster} to defragment all the same."),
-        skippable=False,
-    )
-
-
 def _disarm(decided: SpaceDecision) -> Step:
     return Step(
         key="disarm",
@@ -261,6 +255,7 @@ def _disarm(decided: SpaceDecision) -> Step:
             decided.disarm, explain=checks.explain(decided.host, "The alarm was not disarmed")
         ),
         host=decided.host,
+        ask=checks.ask_if_tight,
         prechecks=(checks.only_nospace, checks.below_quota),
         already_done=checks.no_alarm,
         verify=Goal(checks.no_alarm),

@@ -51,7 +51,7 @@ def decide_container(world: ClusterAccess, probe: Probe, decided: RepairDecision
         )
     quorum = checks.spared(world.view(), decided.member, decided.cause)
     if not quorum.allowed:
-        raise NotAllowed(quorum.reason)
+        raise NotAllowed(quorum.reason, code=quorum.code)
     argv = scripts.end_container(decided.layout, container.id, frozen=decided.cause is Cause.FROZEN)
     return replace(decided, argv=argv, container=container.id)
 

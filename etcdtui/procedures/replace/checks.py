@@ -17,10 +17,11 @@ from etcdtui.model.cluster.surplus_member import surplus
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.members import Member
 from etcdtui.procedures.engine.deferred import deferred
-from etcdtui.procedures.engine.procedure import Gate, Reporter, StepContext
+from etcdtui.procedures.engine.procedure import ClusterAccess, Gate, Reporter, StepContext
 from etcdtui.procedures.replace.death_evidence import in_short, signs_of, signs_probed, weigh
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.text import age, clean, listed
 
 ASK = 15.0  # seconds for one request to a host
@@ -68,18 +69,17 @@ def others_well(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """No other member has failed since the plan: the next steps need all of them."""
     rows = [r for r in judge(world.view()).members if r.member.id != decided.target.id]
     if not rows:
-        return CheckResult(False, "The other members are not known at the moment.")
+        return CheckResult(False, "The other members are not known now. Try again.", code=Refusal.STALE_DATA)
     failed = [r for r in rows if not r.member.learner and not r.votes]
     unwell = [r.member.label for r in failed if r.member.id not in decided.ailing]
     if unwell:
         return CheckResult(
-            False, f"{listed(unwell)} is unhealthy too: {_first(decided)} cannot continue now."
+            False,
+            f"{listed(unwell)} is unhealthy too: the replacement of {decided.name} cannot continue now. "
+            "Bring it back (enter on its row shows how), then try again.",
+            code=Refusal.QUORUM_AT_RISK,
         )
     return CheckResult(True, "All other members are healthy.")
-
-
-def _first(decided: ReplaceDecision) -> str:
-    return f"the replacement of {decided.name}"
 
 
 def identity(decided: ReplaceDecision, view: ClusterView) -> CheckResult:
@@ -251,19 +251,17 @@ def explain_removal(decided: ReplaceDecision) -> Callable[[int, str], str]:
     return words
 
 
-def fresh_backup(world: StepContext) -> CheckResult:
+def fresh_backup(world: ClusterAccess) -> CheckResult:
     """Whether a verified backup exists off the cluster that is at most ``YOUNG_BACKUP`` old."""
     view = world.look_at_places(ASK)
     backup = last_proven(view, off_cluster=True)
+    way = "Take one: b, or etcdtui backup."
     if backup is None:
-        return CheckResult(False, "No verified backup is off the cluster.")
+        return CheckResult(False, f"No verified backup is off the cluster. {way}", code=Refusal.NO_BACKUP)
     old = world.now() - backup.taken if backup.taken is not None else None
     if old is None or old > YOUNG_BACKUP:
-        return CheckResult(
-            False,
-            f"The last verified backup off the cluster is {age(old)} old; at most {age(YOUNG_BACKUP)} "
-            "is needed before a member is removed.",
-        )
+        stale = f"The last verified backup off the cluster is {age(old)} old; at most {age(YOUNG_BACKUP)}."
+        return CheckResult(False, f"{stale} {way}", code=Refusal.NO_BACKUP)
     return CheckResult(True, f"A verified backup off the cluster is {age(old)} old ({backup.stamp}).")
 
 

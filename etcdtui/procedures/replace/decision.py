@@ -86,6 +86,7 @@ class ReplaceDecision:
     ailing: tuple[int, ...] = ()  # other failed voters, to be replaced later
     together: tuple[Member, ...] = ()
     beside: bool = False  # old data is kept beside etcd's folder; older records: inside it
+    hostname: str = ""  # what the host called itself; not every cluster names its nodes so
 
     @property
     def name(self) -> str:

@@ -30,10 +30,12 @@ from etcdtui.procedures.replace.checks import only_watched, removed
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
 from etcdtui.procedures.replace.operator_steps import MEMBER, delete_exactly, uid_of, unless
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.text import clean
 
 BUILD = 1800.0  # seconds for a machine to be created and to boot
 JOIN = 600.0
+_ABANDON = "Stop, abandon this run (:resume), and turn the quorum guard on (:debts)."
 
 
 def steps(decided: ReplaceDecision) -> tuple[Step, ...]:
@@ -139,10 +141,18 @@ def _still_its_machine(world: StepContext, decided: ReplaceDecision) -> CheckRes
     ref = status.get("nodeRef") if isinstance(status, dict) else None
     node = str(ref.get("name") or "") if isinstance(ref, dict) else ""
     if node and node != decided.target.name:
-        return CheckResult(False, f"The machine {name} is that of {node} now, not of {decided.name}.")
+        return CheckResult(
+            False,
+            f"The machine {name} is that of {node} now, not of {decided.name}. {_ABANDON}",
+            code=Refusal.OTHER_HOST,
+        )
     listing = world.view().members.value
     if listing and any(m.name == decided.target.name for m in listing.members):
-        return CheckResult(False, f"{decided.name} is a member again: its machine is not deleted.")
+        return CheckResult(
+            False,
+            f"{decided.name} is a member again: its machine is not deleted. {_ABANDON}",
+            code=Refusal.NOTHING_TO_DO,
+        )
     return CheckResult(True, f"{name} is the machine of {decided.name}.")
 
 

@@ -27,6 +27,7 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
+from etcdtui.procedures.replace.checks import others_well
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import clean, counted, listed
@@ -49,7 +50,9 @@ def unless(world: StepContext, done: Check, gate: Gate) -> Gate:
 # -- quorum guard
 
 
-def guard_off(prompt: str = "Turn off the quorum guard until the new member votes?") -> Step:
+def guard_off(
+    *prechecks: Check, prompt: str = "Turn off the quorum guard until the new member votes?"
+) -> Step:
     body = guard.off()
     gate = Gate(GateKind.CONFIRM, prompt=prompt, action="Turn off")
     return Step(
@@ -60,6 +63,7 @@ def guard_off(prompt: str = "Turn off the quorum guard until the new member vote
         action=LocalWork(_set_guard(off=True), argv=oc.command("patch", ETCD, body)),
         gate=gate,
         ask=unless(_guard_is(off=True), gate),
+        prechecks=prechecks,
         already_done=_guard_is(off=True),
         cancel="Once turned off, the quorum guard stays off; :debts turns it on.",
         changes=(Change("the quorum guard is turned off", ":debts turns it on again"),),
@@ -124,6 +128,7 @@ def secrets(decided: ReplaceDecision) -> Step:
         action=LocalWork(delete_secrets(old), argv=("oc", "delete", "secret", "-n", NAMESPACE, *old)),
         gate=gate,
         ask=unless(secrets_gone(old), gate),
+        prechecks=(others_well(decided),),
         already_done=secrets_gone(old),
         changes=(Change(f"{them} are deleted; the operator issues new ones"),),
     )
@@ -206,6 +211,7 @@ def redeploy(decided: ReplaceDecision) -> Step:
         action=LocalWork(work, argv=oc.command("patch", ETCD, body)),
         gate=gate,
         ask=unless(asked, gate),
+        prechecks=(others_well(decided),),
         already_done=asked,
         cancel="A redeployment that has started continues.",
         changes=(Change("the operator is asked to redeploy etcd, and continues by itself"),),

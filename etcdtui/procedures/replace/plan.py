@@ -218,6 +218,7 @@ def _decide(
         learner=learner,
         ailing=tuple(r.member.id for r in others if not r.votes and not r.member.learner),
         beside=data_leaves(view, own),
+        hostname=row.host.facts.value.hostname if row.host and row.host.facts.value else "",
     )
 
 
@@ -257,7 +258,12 @@ def build(procedure_id: str, cluster: str, decided: Replacement, reasons: tuple[
     steps = (
         _state(first),
         *backup_steps.steps(procedure_id, cluster, decided.backup),
-        *_named(0, first, _out(first, (operator_steps.guard_off(),) if guard else ()), OUT),
+        *_named(
+            0,
+            first,
+            _out(first, (operator_steps.guard_off(checks.others_well(first)),) if guard else ()),
+            OUT,
+        ),
         *(step for n, d in enumerate(all_of_them[1:], 1) for step in _named(n, d, _out(d), OUT)),
         *(step for n, d in enumerate(all_of_them) for step in _named(n, d, _in(d), IN)),
         *((operator_steps.guard_on(first.platform.overrides),) if guard else ()),

@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.hostnames import same_machine
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext
-from etcdtui.procedures.host_query import look, unknown
+from etcdtui.procedures.host_query import is_machine, look, unknown
 from etcdtui.procedures.move_aside import apart, move, stays_within
 from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.states import GateKind
 from etcdtui.shell import script
-from etcdtui.text import clean
 
 STOPPED_WITHIN = 90.0  # seconds for the kubelet to end the containers
 
@@ -24,7 +22,8 @@ def stop_steps(decided: ReplaceDecision) -> tuple[Step, ...]:
     """Manifest first, so that the kubelet stops etcd; then the data, once nothing writes to it."""
     host, sudo = decided.host, decided.layout.sudo
     within = "" if decided.beside else f" {stays_within(host, decided.layout)}"
-    before = (checks.same_member(decided), checks.dead(decided), _right_host(decided))
+    right_host = is_machine(host, decided.target.name, decided.hostname)
+    before = (checks.same_member(decided), checks.dead(decided), right_host)
     return (
         Step(
             key="stop",
@@ -67,7 +66,7 @@ def stop_steps(decided: ReplaceDecision) -> tuple[Step, ...]:
             ),
             action=HostCommand((*sudo, "mv", "-n", "-T", "--", decided.data, decided.data_aside)),
             host=host,
-            prechecks=(_right_host(decided), _stopped(decided), _one_mount(decided)),
+            prechecks=(right_host, _stopped(decided), _one_mount(decided)),
             already_done=_put_aside(decided),
             verify=Goal(_put_aside(decided)),
             skippable=False,
@@ -91,9 +90,15 @@ def _stopped(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     if state is None:
         return CheckResult(False, unknown(decided.host))
     if "manifest" in state:
-        return CheckResult(False, f"{decided.manifest} is still on {decided.host}: the kubelet starts it.")
+        return CheckResult(
+            False,
+            f"{decided.manifest} is still on {decided.host}: the kubelet starts it. Move it away.",
+        )
     if "no-runtime" in state:
-        return CheckResult(False, f"crictl on {decided.host} does not tell whether etcd still runs.")
+        return CheckResult(
+            False,
+            f"crictl on {decided.host} does not tell whether etcd still runs: sudo systemctl start crio",
+        )
     if "running" in state:
         return CheckResult(False, f"etcd's container on {decided.host} still runs.")
     kept = "" if "manifest-kept" in state else " There was no manifest to be moved."
@@ -121,27 +126,9 @@ def _put_aside(world: StepContext, decided: ReplaceDecision) -> CheckResult:
             return CheckResult(
                 False,
                 f"{decided.data_aside} is there already, and {decided.data} again: etcd was started "
-                f"once more on {decided.host}. Look there.",
+                f"once more on {decided.host}. Move that folder elsewhere, then try again.",
             )
         return CheckResult(False, f"{decided.data} is still on {decided.host}.")
     if "data-kept" in state:
         return CheckResult(True, f"The old data is kept as {decided.data_aside} on {decided.host}.")
     return CheckResult(True, f"There is no data of etcd on {decided.host}.")
-
-
-@deferred
-def _right_host(world: StepContext, decided: ReplaceDecision) -> CheckResult:
-    """The host is the machine that the member is named after."""
-    known = next((h for h in world.view().hosts if h.name == decided.host), None)
-    hostname = known.facts.value.hostname if known and known.facts.value else ""
-    names = {name for name in (known.node if known else "", hostname) if name}
-    wanted = decided.target.name
-    if not names:
-        return CheckResult(False, f"{decided.host} has not said yet which machine it is.")
-    if any(same_machine(wanted, name) for name in names):
-        return CheckResult(True, f"{decided.host} is {wanted}.")
-    return CheckResult(
-        False,
-        f"The host that answers as {decided.host} calls itself {clean(sorted(names)[0], 100)}: it may be "
-        "another machine at that address. Nothing is moved there.",
-    )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from etcdtui.model.advice.risks import Acceptance
 from etcdtui.model.advice.surviving_data import Survivor, best, gap, label
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.backups.origin import identify
@@ -9,7 +10,7 @@ from etcdtui.model.cluster.backup_inventory import foreign_to, identity_of
 from etcdtui.model.cluster.health import Level, judge
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.revision_bump import in_revisions
-from etcdtui.procedures.restore.decision import ANSWERS, MAY_ANSWER, Acceptance, ChosenBackup
+from etcdtui.procedures.restore.decision import ANSWERS, MAY_ANSWER, ChosenBackup
 
 
 def to_accept(

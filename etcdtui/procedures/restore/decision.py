@@ -6,6 +6,7 @@ import posixpath
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from etcdtui.model.advice.risks import Acceptance
 from etcdtui.model.backups.file_names import folder_name
 from etcdtui.model.backups.manifest import File
 from etcdtui.openshift import releases
@@ -83,16 +84,6 @@ class ChosenBackup:
     def home(self) -> str:
         """The name of its folder on this machine."""
         return folder_name(self.stamp, self.origin)
-
-
-@dataclass(frozen=True, slots=True)
-class Acceptance:
-    """A risk, and the phrase that the user types to accept it."""
-
-    key: str
-    title: str
-    sentence: str
-    phrase: str
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,15 +6,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from etcdtui.errors import EtcdTuiError, Unreachable
-from etcdtui.model.cluster.hostnames import same_machine
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.openshift.host.printed_values import by_word
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Check, StepContext
-from etcdtui.procedures.host_query import look, unknown
+from etcdtui.procedures.host_query import is_machine, look, unknown
 from etcdtui.procedures.move_aside import apart
 from etcdtui.procedures.restore.decision import PODS, Master, RestoreTargets
+from etcdtui.refusals import Refusal
 from etcdtui.shell import script
 from etcdtui.text import clean, listed
 
@@ -33,7 +33,6 @@ class HostState:
     """``manifests`` and ``aside`` are existing paths, ``running`` the names of running containers, ``seen``
     the lines of crictl about them."""
 
-    hostname: str
     data: bool
     data_aside: bool
     safe: bool
@@ -70,7 +69,6 @@ def state_of(decided: RestoreTargets, master: Master, world: StepContext) -> Hos
         raise Unreachable(unknown(master.host))
     sections = by_word(lines)
     return HostState(
-        hostname="".join(sections.get("hostname", [])[:1]),
         data="data" in sections,
         data_aside="data-aside" in sections,
         safe="safe" in sections,
@@ -98,18 +96,8 @@ def in_crictl(state: HostState, names: Sequence[str]) -> str:
     return f" (crictl: {clean('; '.join(lines), 300)})" if lines else ""
 
 
-@deferred
-def right_host(world: StepContext, decided: RestoreTargets, master: Master) -> CheckResult:
-    """The host is the machine that the plan means."""
-    hostname = state_of(decided, master, world).hostname
-    names = {master.node, master.host}
-    if any(same_machine(hostname, name) for name in names):
-        return CheckResult(True, f"{master.host} is {master.node}.")
-    return CheckResult(
-        False,
-        f"The host that answers as {master.host} calls itself {clean(hostname, 100) or 'nothing'}, not "
-        f"{master.node}: it may be another machine at that address. Nothing is changed there.",
-    )
+def right_host(master: Master) -> Check:
+    return is_machine(master.host, master.node, master.host)
 
 
 def pod_stopped(decided: RestoreTargets, master: Master, pod: str) -> Check:
@@ -120,10 +108,14 @@ def pod_stopped(decided: RestoreTargets, master: Master, pod: str) -> Check:
 def _stopped(decided: RestoreTargets, master: Master, pod: str, state: HostState) -> CheckResult:
     if master.manifest(pod) in state.manifests:
         aside = decided.manifest_aside(master, pod)
-        again = f", and {aside} too: somebody put it back" if aside in state.aside else ""
+        again = f", and {aside} too: somebody put it back. Move it out again" if aside in state.aside else ""
         return CheckResult(False, f"{master.manifest(pod)} is still on {master.host}{again}.")
     if not state.runtime:
-        return CheckResult(False, f"crictl on {master.host} does not respond.")
+        return CheckResult(
+            False,
+            f"crictl on {master.host} does not respond: sudo systemctl start crio",
+            code=Refusal.STALE_DATA,
+        )
     still = [name for name in containers_of(decided, pod) if name in state.running]
     if still:
         verb = "runs" if len(still) == 1 else "run"
@@ -173,7 +165,7 @@ def _set_aside(decided: RestoreTargets, master: Master, state: HostState) -> Che
         return CheckResult(
             False,
             f"{kept} exists already, and {master.data} again: etcd was started once more on {master.host}. "
-            "Check that host.",
+            "Stop it there, move that folder elsewhere, then try again.",
         )
     if state.data:
         return CheckResult(False, f"{master.data} is still on {master.host}.")

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.restore import Advice, advise
+from etcdtui.model.advice.risks import Acceptance
 from etcdtui.model.advice.surviving_data import Gap, Survivor
 from etcdtui.model.backups.locations import Backup
 from etcdtui.procedures.restore import choose
 from etcdtui.procedures.restore.acceptance import to_accept
-from etcdtui.procedures.restore.decision import Acceptance
 from etcdtui.procedures.restore.survey import Survey
 
 

@@ -10,6 +10,7 @@ from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.restore import advise
+from etcdtui.model.advice.risks import Acceptance
 from etcdtui.model.advice.surviving_data import Survivor, best, rank
 from etcdtui.model.cluster.health import Level, judge
 from etcdtui.model.revision_bump import in_revisions
@@ -20,7 +21,7 @@ from etcdtui.procedures.move_aside import data_leaves
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.restore import choose
 from etcdtui.procedures.restore.choose import Candidate
-from etcdtui.procedures.restore.decision import QUORUM, Acceptance, QuorumDecision
+from etcdtui.procedures.restore.decision import QUORUM, QuorumDecision
 from etcdtui.procedures.restore.earlier_runs import refuse_second
 from etcdtui.procedures.restore.plan import (
     LayoutOf,

@@ -9,13 +9,14 @@ from __future__ import annotations
 from itertools import chain
 
 from etcdtui.openshift.restore_scripts import restores_quorum
+from etcdtui.procedures.accept_steps import ask_to_accept
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.restore.change_report import reporting
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.phases import BRING_UP, CHECK, REDEPLOY, STOP, VERIFY, in_phase
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.restore.steps.bring_up_api import back_steps
-from etcdtui.procedures.restore.steps.check_hosts import accept_steps, as_planned, check_step, fit
+from etcdtui.procedures.restore.steps.check_hosts import as_planned, check_step, fit
 from etcdtui.procedures.restore.steps.final_checks import end_steps, missing
 from etcdtui.procedures.restore.steps.quorum_script import run_quorum_steps
 from etcdtui.procedures.restore.steps.report import report_steps
@@ -33,7 +34,7 @@ def restore_steps(procedure_id: str, decided: RestoreDecision) -> tuple[Step, ..
     back = etcd_only.back(decided) if new else back_steps(decided)
     rollout = etcd_only.rollout(decided) if new else rollout_steps(decided)
     phases = (
-        in_phase(CHECK, check_step(decided, fit(decided)), *accept_steps(decided)),
+        in_phase(CHECK, check_step(decided, fit(decided)), *map(ask_to_accept, decided.accept)),
         in_phase(f"Copy the backup to {recovery}", *copy_to_host_steps(decided), *fresh_steps(decided)),
         in_phase(STOP, *off_steps(decided), *stop),
         in_phase(f"Restore etcd on {recovery}", *run_steps(decided)),
@@ -48,7 +49,7 @@ def quorum_steps(decided: QuorumDecision) -> tuple[Step, ...]:
     """The restore from the data of one member. Its script came with OpenShift 4.18."""
     fits = as_planned(decided, (0, 0), "quorum-restore.sh, certificates and room", restores_quorum)
     phases = (
-        in_phase(CHECK, check_step(decided, fits), *accept_steps(decided)),
+        in_phase(CHECK, check_step(decided, fits), *map(ask_to_accept, decided.accept)),
         in_phase(STOP, *off_steps(decided), *etcd_only.stop(decided)),
         in_phase(f"Restore the quorum on {decided.recovery.host}", *run_quorum_steps(decided)),
         in_phase(BRING_UP, *etcd_only.answering(decided)),

@@ -156,7 +156,7 @@ def _files_back(now: RestoreTargets, masters: tuple[Master, ...], places: Places
         own = {master.data, *map(master.manifest, now.pods)}
         for (host, path), kept in places.items():
             if host == master.host and path not in own:
-                yield return_file(master, path, kept, now.file_aside(path), right_host(now, master))
+                yield return_file(master, path, kept, now.file_aside(path), right_host(master))
 
 
 def _kept(master: Master, undo: Undo, places: Places) -> tuple[str, ...]:
@@ -214,7 +214,7 @@ def _data_back(
         master,
         master.data,
         (*old, *((now.data_aside(master),) if stayed else ())),
-        (_nothing_runs(now), right_host(now, master), unmade),
+        (_nothing_runs(now), right_host(master), unmade),
         large=True,
     )
     return replace(step, already_done=returned)
@@ -240,7 +240,7 @@ def _manifest_back(now: RestoreTargets, master: Master, pod: str, undo: Undo, pl
         master,
         manifest,
         (*places.get((master.host, manifest), ()), now.manifest_aside(master, pod)),
-        (*data, right_host(now, master)),
+        (*data, right_host(master)),
     )
 
 

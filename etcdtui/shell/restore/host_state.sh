@@ -5,7 +5,6 @@
 . ../common/mount.sh
 
 data=$1 aside=$2 safe=$3 kept=$4; shift 4
-{ hostname 2>/dev/null || uname -n; } | head -n 1 | sed 's/^/hostname /'
 [ -e "$data/member" ] && echo data
 [ -e "$aside" ] && echo data-aside
 [ -d "$safe/member" ] && echo safe

@@ -7,6 +7,7 @@ from dataclasses import replace
 from etcdtui.model.cluster.platform import DiskSpace, NodeFacts, NodeUpdate
 from etcdtui.model.cluster.probe import ContainerSeen, HostSeen, Port, Probe, Shown, Try
 from etcdtui.model.problems import Fault
+from etcdtui.openshift.api_objects import ETCD, VERSION
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from tests.procedures import FakeRunner, FakeWorld, plan_of
 from tests.replacing import FakeApi
@@ -45,15 +46,22 @@ def lose_quorum(scene: Repair) -> None:
     scene.set_endpoint(gone(2))
 
 
+def begin_rollout(scene: Repair, version: str = "4.17.0") -> None:
+    objects = scene.world.objects().objects
+    objects[VERSION]["status"]["desired"]["version"] = version
+    nodes = [{"nodeName": "masternode2", "currentRevision": 7, "targetRevision": 8}]
+    objects[ETCD]["status"] = {"latestAvailableRevision": 8, "nodeStatuses": nodes}
+
+
 EVERY_REPAIR = (make_read_only, update_node, delete_node, swap_machine)
 FAULTS = {
     "start": (*EVERY_REPAIR, heal_member),
     "end": (*EVERY_REPAIR, heal_member, fail_second_member),
     "manifest": (*EVERY_REPAIR, heal_member, lose_quorum),
-    "guard off": (*EVERY_REPAIR, heal_member, fail_second_member),
-    "secrets": (*EVERY_REPAIR, heal_member, fail_second_member),
+    "guard off": (*EVERY_REPAIR, heal_member, fail_second_member, begin_rollout),
+    "secrets": (*EVERY_REPAIR, heal_member, fail_second_member, begin_rollout),
     "clock": EVERY_REPAIR,
-    "remove": (*EVERY_REPAIR, lose_quorum),
+    "remove": (make_read_only, swap_machine, lose_quorum),
 }
 
 

@@ -43,6 +43,11 @@ def swap_machine(scene: Scene) -> None:
     scene.change_view(hosts=(host(1), host(2), host(3, node="masternode7", facts=host(7).facts)))
 
 
+def swap_machine_unnoticed(scene: Scene) -> None:
+    """The name of its node is still remembered."""
+    scene.change_view(hosts=(host(1), host(2), host(3, facts=host(7).facts)))
+
+
 def restart_etcd(scene: Scene) -> None:
     scene.world.lying.add("running")
 
@@ -82,11 +87,24 @@ REMOVAL = {
     "right one": MAY_GO,
     "remove": (*MAY_GO, break_etcdctl_host),
 }
-LOST_MACHINE = REMOVAL | {"machine old": (swap_cluster, reassign_machine, rejoin_member)}
-CRASHING = REMOVAL | {
-    "stop": (*MAY_GO, swap_machine),
-    "aside": (swap_machine, restart_etcd, put_manifest_back, silence_crictl, mount_data_folder),
-}
+OPERATOR = dict.fromkeys(("guard off", "secrets"), (fail_second_member,))
+LOST_MACHINE = REMOVAL | OPERATOR | {"machine old": (swap_cluster, reassign_machine, rejoin_member)}
+CRASHING = (
+    REMOVAL
+    | OPERATOR
+    | {
+        "redeploy": (fail_second_member,),
+        "stop": (*MAY_GO, swap_machine, swap_machine_unnoticed),
+        "aside": (
+            swap_machine,
+            swap_machine_unnoticed,
+            restart_etcd,
+            put_manifest_back,
+            silence_crictl,
+            mount_data_folder,
+        ),
+    }
+)
 SURPLUS = REMOVAL | {key: (*REMOVAL[key], expect_more_nodes) for key in ("right one", "remove")}
 WITHOUT_OPERATOR = {
     "state": (make_read_only,),

@@ -75,8 +75,9 @@ class Host(Node):
         return Completed(tuple(argv), 0, out, b"")
 
     def _state(self, data: str, aside: str, copies: tuple[str, str], rest: list[str]) -> str:
-        lines = "\n".join([f"hostname {self.hostname}", *self.state])
-        return super()._state(data, aside, copies, rest).replace(f"hostname {self.host}", lines)
+        return (
+            super()._state(data, aside, copies, rest).replace("state", "\n".join(["state", *self.state]), 1)
+        )
 
     def _report(self) -> str:
         lines = [
@@ -228,7 +229,7 @@ EVERY_RESTORE = {
     "stop etcd *": (swap_machine, regain_quorum),
     "aside *": (swap_machine, restart_etcd, silence_crictl, mount_data_folder),
     "safe": (swap_machine, restart_etcd),
-    "restore": (swap_machine, *OTHER_HOST, *OFF_HOST, *SAFETY_COPY),
+    "restore": (swap_machine, restart_etcd, *OTHER_HOST, *OFF_HOST, *SAFETY_COPY),
 }
 ETCD_ONLY = EVERY_RESTORE | {
     "deliver": (swap_machine,),
@@ -239,6 +240,8 @@ ALL_PODS = ETCD_ONLY | {
     "stop kube-*": (swap_machine,),
     "aside *": (*EVERY_RESTORE["aside *"], *OTHER_PODS),
     "manifests": (swap_machine,),
+    "kubelet *": (swap_machine,),
+    "ovn masternode?": (swap_machine,),
 }
 QUORUM = EVERY_RESTORE | {
     "check": (*EVERY_RESTORE["check"], delete_quorum_script),
@@ -296,6 +299,13 @@ class Restore(Scene):
             self.jobs.start(host, replace(JOB, id=f"job-{len(self.jobs.began)}", argv=step.argv), 1)
 
 
+class OvnRestore(Restore):
+    """OpenShift 4.14 to 4.17: OVN-Kubernetes is restarted on each host."""
+
+    def decide(self) -> RestoreTargets:
+        return replace(super().decide(), ovn=Ovn.PER_NODE, api=True)
+
+
 class EtcdOnlyRestore(Restore):
     """Since OpenShift 4.18. masternode2 has disable-etcd.sh, masternode4 has not."""
 
@@ -333,4 +343,4 @@ class Undo(Restore):
             self.steps = undo_steps.undo_steps(self.decision, undo)
 
 
-SCENES = (Restore, EtcdOnlyRestore, QuorumRestore, Undo)
+SCENES = (Restore, OvnRestore, EtcdOnlyRestore, QuorumRestore, Undo)

@@ -67,8 +67,8 @@ def make_world() -> FakeWorld:
     return FakeWorld(healthy(), *runners)
 
 
-def make_verified_backup() -> BackupCopy:
-    found, taken = backup_files(2), datetime.fromtimestamp(NOW - 7200, UTC)
+def make_verified_backup(age: float = 7200) -> BackupCopy:
+    found, taken = backup_files(2), datetime.fromtimestamp(NOW - age, UTC)
     files = [File(file.name, file.size, "ab" * 32) for file in found]
     checks = (Check("all", Outcome.OK, "Good."),)
     manifest = Manifest("1", taken, taken, *files, "prod", (member(1),), 900, 1, 1, 1, checks)

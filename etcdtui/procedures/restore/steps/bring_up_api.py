@@ -9,7 +9,7 @@ from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Goal, LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import Master, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.host_state import state_of
+from etcdtui.procedures.restore.host_state import right_host, state_of
 from etcdtui.procedures.restore.steps.check_etcd import ASK, restored
 from etcdtui.procedures.restore.steps.check_keys import keys_step
 from etcdtui.procedures.restore.steps.missing_manifests import started_step, unstarted
@@ -128,6 +128,7 @@ def _kubelet(master: Master) -> Step:
         why="It still watches the API from before the restore.",
         action=LocalWork(restart, argv=argv),
         host=master.host,
+        prechecks=(right_host(master),),
         verify=Goal(
             active,
             60.0,

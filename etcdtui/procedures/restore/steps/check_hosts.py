@@ -1,4 +1,4 @@
-"""The first steps of a restore: check hosts and scripts again, and have every risk accepted."""
+"""The first step of a restore: check hosts and scripts again."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift.restore_scripts import HostReport
 from etcdtui.procedures.engine.deferred import deferred
-from etcdtui.procedures.engine.procedure import Check, Gate, Step, StepContext
+from etcdtui.procedures.engine.procedure import Check, Step, StepContext
 from etcdtui.procedures.restore import choose, revision_bump
-from etcdtui.procedures.restore.decision import Acceptance, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.steps.stop_hosts import still_lost
 from etcdtui.procedures.restore.survey import report
-from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.text import listed, size
 
 
@@ -30,28 +30,17 @@ def check_step(decided: RestoreTargets, fit: Check) -> Step:
     )
 
 
-def accept_steps(decided: RestoreTargets) -> tuple[Step, ...]:
-    """A step for each risk that the user has to accept by typing, before anything is done."""
-    return tuple(_accept(ack) for ack in decided.accept)
-
-
-def _accept(ack: Acceptance) -> Step:
-    return Step(
-        key=f"accept {ack.key}",
-        title=ack.title,
-        why=ack.sentence,
-        gate=Gate(GateKind.PHRASE, ack.phrase, ack.sentence, action="Accept"),
-        skippable=False,
-    )
-
-
 @deferred
 def _reached(world: StepContext, decided: RestoreTargets) -> CheckResult:
     for master in (decided.recovery, *decided.reached):
         try:
             world.runner(master.host).run(("true",), timeout=choose.ANSWER)
         except EtcdTuiError as exc:
-            return CheckResult(False, f"{master.host} is unreachable by SSH: {exc.message}")
+            return CheckResult(
+                False,
+                f"{master.host} is unreachable by SSH: {exc.message} Bring it back, or plan again.",
+                code=Refusal.NEEDS_SSH,
+            )
     return CheckResult(True, "SSH ok on every host.")
 
 

@@ -90,7 +90,7 @@ def _stop_etcd(decided: RestoreTargets, master: Master) -> Step:
             watch=watch(decided, master, DISABLE, f"To undo it: {undo}"),
         ),
         host=master.host,
-        prechecks=(right_host(decided, master), may_stop(decided, master)),
+        prechecks=(right_host(master), may_stop(decided, master)),
         already_done=stopped,
         verify=Goal(
             stopped,

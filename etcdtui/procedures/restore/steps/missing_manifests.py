@@ -34,7 +34,7 @@ def started_step(decided: RestoreTargets) -> Step:
         host=host,
         gate=Gate(GateKind.CONFIRM, prompt="Asked only where a manifest is missing."),
         ask=lambda world: _gate(decided, state_of(decided, recovery, world)),
-        prechecks=(right_host(decided, recovery),),
+        prechecks=(right_host(recovery),),
         already_done=started(decided),
         verify=Goal(
             started(decided),

@@ -10,13 +10,13 @@ from etcdtui.openshift import releases
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostJob, Step, StepContext
 from etcdtui.procedures.restore.decision import QuorumDecision
-from etcdtui.procedures.restore.host_state import all_stopped, right_host, silent, state_of
+from etcdtui.procedures.restore.host_state import all_stopped, pod_stopped, right_host, silent, state_of
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP
 from etcdtui.procedures.restore.script_progress import watch
 from etcdtui.procedures.restore.steps.bring_up_api import ETCD_WITHIN
 from etcdtui.procedures.restore.steps.check_etcd import access_of, alone
 from etcdtui.procedures.restore.steps.failed_script import examine, left, started_already
-from etcdtui.procedures.restore.steps.run_script import ran_through, safe_steps, safety_copy_matches
+from etcdtui.procedures.restore.steps.run_script import ANEW, ran_through, safe_steps, safety_copy_matches
 from etcdtui.procedures.restore.steps.script_changes import (
     HALFWAY,
     changed_by_script,
@@ -24,6 +24,7 @@ from etcdtui.procedures.restore.steps.script_changes import (
     script_estimate,
 )
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.remote.etcd_data import read_position
 from etcdtui.text import grouped
 
@@ -58,10 +59,11 @@ def _run(decided: QuorumDecision) -> Step:
             action="Restore",
         ),
         prechecks=(
-            right_host(decided, recovery),
+            right_host(recovery),
             all_stopped(decided),
             *(silent(decided, master) for master in decided.off),
             safety_copy_matches(decided),
+            pod_stopped(decided, recovery, "etcd"),
             _has_data(decided),
         ),
         verify=Goal(ran_through(decided, releases.QUORUM_RESTORE), 1.0),
@@ -79,18 +81,27 @@ def _has_data(world: StepContext, decided: QuorumDecision) -> CheckResult:
     """The data folder exists and is readable: without it the pod would start an empty cluster."""
     recovery = decided.recovery
     if not state_of(decided, recovery, world).data:
-        return CheckResult(False, f"{recovery.host} has no {recovery.data}: etcd would start empty.")
+        return CheckResult(
+            False,
+            f"{recovery.host} has no {recovery.data}: etcd would start empty. {ANEW}",
+            code=Refusal.FILE_CHANGED,
+        )
     runner, sudo = world.runner(recovery.host), recovery.layout.sudo
     try:
         found = read_position(runner, sudo, recovery.layout.at(recovery.layout.data)).position
     except EtcdTuiError as exc:
-        return CheckResult(False, f"The data of {recovery.host} cannot be read: {exc.message}")
+        return CheckResult(
+            False,
+            f"The data of {recovery.host} cannot be read: {exc.message} {ANEW}",
+            code=Refusal.FILE_CHANGED,
+        )
     at = grouped(found.revision)
     if found.revision < decided.revision:
         return CheckResult(
             False,
             f"The data of {recovery.host} is at revision {at}, and was at "
-            f"{grouped(decided.revision)}: it is not the same.",
+            f"{grouped(decided.revision)}: it is not the same. {ANEW}",
+            code=Refusal.FILE_CHANGED,
         )
     return CheckResult(True, f"The data of {recovery.host} is at revision {at}.")
 

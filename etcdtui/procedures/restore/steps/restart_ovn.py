@@ -29,6 +29,7 @@ from etcdtui.procedures.engine.procedure import (
     Work,
 )
 from etcdtui.procedures.restore.decision import Master, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.host_state import right_host
 from etcdtui.procedures.restore.steps.check_etcd import ASK, access_of
 from etcdtui.procedures.restore.steps.rollout import expected_of
 from etcdtui.procedures.states import GateKind
@@ -95,6 +96,7 @@ def _node(decided: RestoreDecision, master: Master) -> Step:
             optional=True,
             action="Restart",
         ),
+        prechecks=(right_host(master),),
         already_done=other_network(decided),
         estimate=60.0,
         changes=(Change(RESTARTED, host=host),),

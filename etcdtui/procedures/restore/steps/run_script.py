@@ -44,6 +44,7 @@ from etcdtui.procedures.restore.steps.script_changes import (
 from etcdtui.procedures.restore.steps.stale_watches import lost_by_now
 from etcdtui.procedures.restore.steps.stop_hosts import may_stop, stop_pod
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.remote.download import Source, fetch, host_digest
 from etcdtui.remote.etcd_data import read_position
 from etcdtui.shell import script
@@ -58,6 +59,7 @@ _COPY = script("restore/copy")
 _LIST = 'ls -A -- "$1"'
 
 _SAFE = script("restore/safety_copy")
+ANEW = "Stop here, then :putback, and plan again."
 
 
 def copy_to_host_steps(decided: RestoreDecision) -> tuple[Step, ...]:
@@ -80,7 +82,7 @@ def copy_to_host_steps(decided: RestoreDecision) -> tuple[Step, ...]:
             why="The script restores from a folder that holds these two files alone.",
             action=LocalWork(_deliver(decided)),
             host=host,
-            prechecks=(right_host(decided, recovery),),
+            prechecks=(right_host(recovery),),
             cancel=f"What was copied stays in {decided.folder} on {host}.",
             skippable=False,
             estimate=5.0 + upload,
@@ -116,7 +118,7 @@ def safe_steps(decided: RestoreTargets) -> tuple[Step, ...]:
                 expected=decided.data_size or None,
             ),
             host=host,
-            prechecks=(right_host(decided, recovery), pod_stopped(decided, recovery, "etcd")),
+            prechecks=(right_host(recovery), pod_stopped(decided, recovery, "etcd")),
             already_done=safety_copy_matches(decided),
             verify=Goal(safety_copy_matches(decided), 10.0),
             cancel=f"The copy stops; {data} stays as it is.",
@@ -148,10 +150,11 @@ def run_steps(decided: RestoreDecision) -> tuple[Step, ...]:
             gate=_gate(decided, decided.lost),
             ask=lambda world: _gate(decided, lost_by_now(decided, world)),
             prechecks=(
-                right_host(decided, recovery),
+                right_host(recovery),
                 all_stopped(decided),
                 *(silent(decided, master) for master in decided.off),
                 safety_copy_matches(decided),
+                pod_stopped(decided, recovery, "etcd"),
                 exactly_the_pair(decided),
             ),
             already_done=started_already(decided),
@@ -244,11 +247,18 @@ def exactly_the_pair(world: StepContext, decided: RestoreDecision) -> CheckResul
     wanted = {file.name for file in decided.backup.files}
     if not done.ok or there != wanted:
         return CheckResult(
-            False, f"{decided.folder} on {host} must hold exactly the two files of the backup."
+            False,
+            f"{decided.folder} on {host} must hold exactly the two files of the backup. "
+            "Put that right, then try again.",
+            code=Refusal.FILE_CHANGED,
         )
     for file in decided.backup.files:
         if host_digest(runner, sudo, f"{decided.folder}/{file.name}") != file.sha256:
-            return CheckResult(False, f"{decided.folder}/{file.name} on {host} is not the verified file.")
+            return CheckResult(
+                False,
+                f"{decided.folder}/{file.name} on {host} is not the verified file. Copy it there again.",
+                code=Refusal.FILE_CHANGED,
+            )
     return CheckResult(True, f"The verified backup is in {decided.folder} on {host}.")
 
 
@@ -276,7 +286,12 @@ def safety_copy_matches(world: StepContext, decided: RestoreTargets) -> CheckRes
     recovery, host = decided.recovery, decided.recovery.host
     state = state_of(decided, recovery, world)
     if any(stray != decided.file_left_in_data_dir for stray in state.strays):
-        return CheckResult(False, f"{recovery.layout.at(recovery.layout.data)} on {host} holds other files.")
+        return CheckResult(
+            False,
+            f"{recovery.layout.at(recovery.layout.data)} on {host} holds other files than member. "
+            "Move them elsewhere, then try again.",
+            code=Refusal.FILE_CHANGED,
+        )
     if state.data and heard(world.output_of(SCRIPT_STEP)).restoring:
         return CheckResult(
             False,
@@ -287,11 +302,17 @@ def safety_copy_matches(world: StepContext, decided: RestoreTargets) -> CheckRes
         # The script would delete it, and an undo would take it for the data before this restore.
         return CheckResult(
             False,
-            f"{decided.moved_data}/member on {host} is of an earlier restore, and in the way.",
+            f"{decided.moved_data}/member on {host} is of an earlier restore, and in the way. "
+            "Move it elsewhere, then try again.",
+            code=Refusal.FILE_CHANGED,
         )
     if not state.safe:
         if state.data:
-            return CheckResult(False, f"There is no copy in {decided.safety_copy} on {host} yet.")
+            return CheckResult(
+                False,
+                f"There is no copy in {decided.safety_copy} on {host}. {ANEW}",
+                code=Refusal.FILE_CHANGED,
+            )
         return CheckResult(True, f"{host} has no etcd data to copy.", {"no_data": True})
     runner, sudo = world.runner(host), recovery.layout.sudo
     if not state.data:
@@ -305,7 +326,11 @@ def safety_copy_matches(world: StepContext, decided: RestoreTargets) -> CheckRes
             True, f"A copy is in {decided.safety_copy}; what it holds cannot be read: {exc.message}"
         )
     if copy.position != data.position or copy.size != data.size:
-        return CheckResult(False, f"The copy in {decided.safety_copy} on {host} differs from the data.")
+        return CheckResult(
+            False,
+            f"The copy in {decided.safety_copy} on {host} differs from the data. {ANEW}",
+            code=Refusal.FILE_CHANGED,
+        )
     return CheckResult(
         True,
         f"The data of {host} is kept in {decided.safety_copy}, revision {grouped(copy.position.revision)}.",

@@ -72,7 +72,7 @@ def _fresh(decided: RestoreDecision) -> Step:
             explain=_explain(master),
         ),
         host=master.host,
-        prechecks=(right_host(decided, master),),
+        prechecks=(right_host(master),),
         skip_if=_cannot(decided, master),
         verify=Goal(taken(decided, master), 10.0),
         cancel=f"The script stops. What it left in {folder} is no backup.",

@@ -159,7 +159,7 @@ def move_data(decided: RestoreTargets, master: Master, why: str = EMPTY_FOLDER) 
         action=HostCommand((*master.layout.sudo, "mv", "-n", "-T", "--", master.data, kept)),
         host=master.host,
         prechecks=(
-            right_host(decided, master),
+            right_host(master),
             *(pod_stopped(decided, master, p) for p in decided.pods),
             one_mount(decided, master),
         ),
@@ -181,7 +181,7 @@ def stop_pod(decided: RestoreTargets, master: Master, pod: str, *also: Check) ->
         why="The kubelet stops a pod whose manifest is moved away.",
         action=HostCommand(move(master.layout.sudo, master.manifest(pod), aside)),
         host=master.host,
-        prechecks=(right_host(decided, master), *also),
+        prechecks=(right_host(master), *also),
         already_done=stopped,
         verify=Goal(
             stopped,

@@ -11,7 +11,6 @@ from etcdtui.errors import NotAllowed, NotFound
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.advice.defragmentation import may_defragment
 from etcdtui.model.cluster.etcd_versions import defragmentation_defect
-from etcdtui.model.cluster.platform import ApiFacts, OperatorFacts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.readings import Reading
 from etcdtui.procedures.engine.procedure import HostJob, Procedure, UserAnswer
@@ -40,10 +39,6 @@ class World(FakeWorld):
 def without(number: int) -> ClusterView:
     view = sized(10, 10, 10)
     return replace(view, endpoints=(*view.endpoints[: number - 1], gone(number)))
-
-
-def rolling() -> Reading[ApiFacts]:
-    return api(operators=(OperatorFacts("etcd", True, True, False),))
 
 
 def planned(view: ClusterView) -> Procedure:
@@ -91,7 +86,6 @@ def test_the_next_does_not_begin_before_the_last_follows_again(tmp_path: Path) -
         (sized(95, 95, 95), "No member would gain enough"),
         (sized(10, 10, 10, version="3.5.4"), "a crash during a defragmentation can corrupt it"),
         (without(3), "masternode3 is down"),
-        (replace(sized(10, 10, 10), api=rolling()), "rolling out"),
         (sized(10, 10, 10, raft_index=90_000, raft_applied=10), "behind the leader"),
         (sized(10, 10, 10, errors=("memberID:162 alarm:CORRUPT ",)), "has an alarm"),
         (sized(99, 99, 99, errors=NOSPACE), "etcdtui fix masternode2"),

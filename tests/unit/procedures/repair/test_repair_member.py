@@ -10,7 +10,7 @@ import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.health import judge
-from etcdtui.model.cluster.platform import NodeFacts, NodeUpdate
+from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.probe import ContainerSeen, HostSeen, Port, Probe, Try
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
@@ -116,16 +116,6 @@ def test_no_fitting_repair_says_what_to_do() -> None:
     assert "cannot be repaired in place" in told.value.message and ":replace" in told.value.hint
     with pytest.raises(NotAllowed, match="read-only"):
         planned(World(own(), healthy(read_only=True)))
-
-
-def test_a_node_that_is_being_updated_is_left_alone(tmp_path: Path) -> None:
-    view = with_endpoints(endpoint(1), endpoint(2), gone(3))
-    node = NodeFacts("masternode3", "192.168.50.12", False, update=NodeUpdate.RUNNING)
-    world = World(own(kubelet="inactive"), replace(view, api=api(nodes=(node,))))
-    world.runners["masternode3"].on("etcdtui-repair-state", out="state\nmanifest\nkubelet inactive\nend\n")  # type: ignore[attr-defined]
-    made = replace(planned(world), lockless=True)
-    finished, _ = run(made, Journal(tmp_path), world=world)
-    assert finished.ending is Ending.REFUSED and "is being updated" in finished.sentence
 
 
 def test_a_container_is_not_ended_where_its_vote_may_count() -> None:

@@ -9,28 +9,38 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.cli.headless import Console
+from etcdtui.cli.headless import ON_SCREEN, Console
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.commands import ClientAccess
-from etcdtui.model.cluster.platform import NodeFacts, NodeUpdate, OperatorFacts
+from etcdtui.model.backups.locations import HERE, LocationView
+from etcdtui.model.cluster.platform import ApiFacts, NodeFacts, NodeUpdate, OperatorFacts
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from etcdtui.openshift.etcd_pod import exec_words, is_exec
-from etcdtui.procedures.engine.procedure import Procedure
+from etcdtui.procedures.engine.procedure import Finished, Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import resume
 from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
-from etcdtui.procedures.states import Ending
+from etcdtui.procedures.states import Choice, Ending
+from etcdtui.refusals import Refusal
 from tests.procedures import FakeJobs, FakeWorld, dropped, limit_patience, plan_of, run
+from tests.support.prechecks.routine import make_verified_backup
+from tests.support.prechecks.scene import Confirmer
 from tests.views import MIB, NOW, api, endpoint, gone, healthy, host, status
 
 ALL = (1, 2, 3)
 NOSPACE = ("memberID:161 alarm:NOSPACE ",)
 REQUESTS = {"defragment": DefragmentRequest(), "nospace": NospaceRequest()}
 URLS = {n: f"--endpoints={endpoint(n).url}" for n in ALL}
+
+
+def update(*nodes: int, state: NodeUpdate = NodeUpdate.RUNNING, deleting: bool = False) -> Reading[ApiFacts]:
+    return api(
+        nodes=tuple(NodeFacts(f"masternode{n}", "", True, update=state, deleting=deleting) for n in nodes)
+    )
 
 
 class World(FakeWorld):
@@ -60,6 +70,9 @@ class World(FakeWorld):
             endpoints[n - 1] = endpoint(n, status=Reading(told, NOW - 0.5))
         self.shown = replace(self.shown, endpoints=tuple(endpoints))
 
+    def tell_api(self, facts: Reading[ApiFacts]) -> None:
+        self.shown = replace(self.shown, api=facts)
+
     def lose(self, n: int) -> None:
         endpoints = self.shown.endpoints
         self.shown = replace(self.shown, endpoints=(*endpoints[: n - 1], gone(n), *endpoints[n:]))
@@ -82,6 +95,12 @@ class World(FakeWorld):
             replace(made, lockless=True), Journal(folder), world=self, jobs=self.jobs, human=console
         )
         return finished.ending, out.getvalue().splitlines()
+
+    def confirm_all(self, made: Procedure, folder: Path) -> tuple[Finished, Confirmer]:
+        """As a person who types every phrase."""
+        return run(
+            replace(made, lockless=True), Journal(folder), world=self, jobs=self.jobs, human=Confirmer()
+        )
 
     @property
     def changes(self) -> list[str]:
@@ -183,13 +202,15 @@ TROUBLES = {
     "it leads": lambda world: world.change(*ALL, leader_id=0xA2),
     "not raised any more": lambda world: world.change(*ALL, errors=()),
     "disarms all at once": lambda world: world.change(*ALL, errors=(*NOSPACE, "memberID:162 alarm:CORRUPT ")),
-    "Too little was freed": lambda world: world.change(3, quota=105 * MIB),
+    "Too little was freed": lambda world: world.change(3, quota=100 * MIB),
+    "is being updated": lambda world: world.tell_api(update(2)),
     "does not tell the size": lambda world: world.lose(3),
 }
 REFUSALS = [
     ("defragment", "check", "masternode3 is down"),
     *((kind, "lead a1", "masternode3 is down") for kind in REQUESTS),
     *((kind, "defragment a2", why) for kind in REQUESTS for why in ("masternode3 is down", "it leads")),
+    *(("defragment", key, "is being updated") for key in ("check", "lead a1", "defragment a2")),
     ("nospace", "compact", "masternode3 is down"),
     ("nospace", "compact", "not raised any more"),
     ("nospace", "disarm", "disarms all at once"),
@@ -222,20 +243,94 @@ def test_every_precheck_is_the_only_one_that_refuses_in_some_case_above(kind: st
     assert alone == {(step.key.split()[0], n) for step in made.steps for n in range(len(step.prechecks))}
 
 
-@pytest.mark.parametrize(
-    "facts",
+DISTURBANCES = pytest.mark.parametrize(
+    ("facts", "code"),
     [
-        api(operators=(OperatorFacts("etcd", True, True, False),)),
-        api(nodes=tuple(NodeFacts(f"masternode{n}", "", True, update=NodeUpdate.RUNNING) for n in ALL)),
+        (api(operators=(OperatorFacts("etcd", True, True, False),)), Refusal.ROLLOUT_RUNNING),
+        (update(2), Refusal.UPDATE_RUNNING),
+        (update(2, state=NodeUpdate.FAILED), Refusal.UPDATE_RUNNING),
+        (update(2, deleting=True), Refusal.NODE_DELETING),
     ],
-    ids=["rollout", "update"],
 )
-def test_update_refuses_defrag_but_only_warns_under_nospace(facts):
-    fragmented, full = World("defragment"), World("nospace")
-    for world in (fragmented, full):
-        world.shown = replace(world.shown, api=facts)
-    with pytest.raises(NotAllowed):
-        fragmented.plan()
-    plan = full.plan()
+
+
+@DISTURBANCES
+def test_disturbance_only_warns_under_nospace(facts, code, tmp_path):
+    world = World("nospace")
+    world.tell_api(facts)
+    plan = world.plan()
     assert "Caution" in dict(plan.summary)
-    assert all(check(full).allowed for check in plan.step("defragment a3").prechecks)
+    assert world.run(plan, tmp_path)[0] is Ending.DONE
+
+
+@DISTURBANCES
+def test_defrag_during_a_disturbance_runs_after_typing_but_not_with_yes(facts, code, tmp_path):
+    world = World("defragment")
+    world.tell_api(facts)
+    plan = world.plan()
+    assert [risk.key for risk in plan.decided.accept] == [code]
+    ending, lines = world.run(plan, tmp_path / "yes")
+    assert (ending, world.changes) == (Ending.CANCELLED, []) and lines[-1].endswith(ON_SCREEN)
+    assert world.confirm_all(plan, tmp_path)[0].ending is Ending.DONE
+    assert resume(Journal(tmp_path).read(plan.id)).decided.accept == plan.decided.accept
+
+
+@pytest.mark.parametrize(
+    ("change", "code"),
+    [
+        (lambda world: world.tell_api(update(2, 3)), Refusal.UPDATE_RUNNING),
+        (lambda world: world.tell_api(update(2, deleting=True)), Refusal.NODE_DELETING),
+        (lambda world: world.lose(2), Refusal.QUORUM_AT_RISK),
+    ],
+)
+def test_accepted_update_lets_nothing_else_pass(change, code, tmp_path):
+    world = World("defragment")
+    world.tell_api(update(2))
+    plan = world.plan()
+    change(world)
+    finished, _ = world.confirm_all(plan, tmp_path)
+    assert (finished.code, world.changes) == (code, [])
+
+
+def test_defective_version_is_defragmented_after_a_fresh_backup_and_typing(tmp_path):
+    world = World("defragment")
+    world.change(*ALL, version="3.5.4")
+
+    def back_up(age):
+        world.shown = replace(
+            world.shown, places=(LocationView(HERE, Reading((make_verified_backup(age),), NOW)),)
+        )
+
+    with pytest.raises(NotAllowed) as refusal:
+        world.plan()
+    assert refusal.value.code is Refusal.NO_BACKUP
+    back_up(60)
+    plan = world.plan()
+    assert world.run(plan, tmp_path / "yes")[0] is Ending.CANCELLED
+    back_up(7200)
+    assert (world.confirm_all(plan, tmp_path / "old")[0].code, world.changes) == (Refusal.NO_BACKUP, [])
+    back_up(60)
+    assert world.confirm_all(plan, tmp_path)[0].ending is Ending.DONE
+
+
+@pytest.mark.parametrize(("quota", "asked"), [(12, False), (11, True)])
+def test_disarm_asks_only_above_nine_tenths_of_the_quota(quota, asked, tmp_path):
+    world = World("nospace")
+    world.change(3, quota=quota * MIB)
+    finished, human = world.confirm_all(world.plan(), tmp_path)
+    assert finished.ending is Ending.DONE
+    assert any(question.step == "disarm" for question in human.questions) is asked
+
+
+@pytest.mark.parametrize(("version", "command"), [("3.5.6", "etcdctl del"), ("3.5.7", "oc delete events")])
+def test_run_that_frees_too_little_ends_and_the_next_compacts_the_deletions(version, command, tmp_path):
+    world = World("nospace")
+    world.change(*ALL, quota=10 * MIB, version=version)
+    first = world.plan()
+    finished, human = world.confirm_all(first, tmp_path)
+    assert (finished.ending, finished.code) == (Ending.FAILED, Refusal.DATABASE_FULL)
+    assert command in finished.sentence and not any(Choice.RETRY in one.choices for one in human.questions)
+    record = Journal(tmp_path).read(first.id)
+    assert not record.resumable and not record.retriable
+    world.change(*ALL, revision=first.decided.revision + 1)
+    assert world.plan().decided.revision == first.decided.revision + 1

@@ -202,9 +202,9 @@ def test_data_is_kept_under_a_dated_name_and_new_data_is_noticed(place: Place) -
 
 def test_another_machine_at_that_address_is_not_touched(place: Place) -> None:
     wrong = replace(place.other, node="masternode7", host="masternode2")
-    verdict = state.right_host(place.decided, wrong)(place.context)
+    verdict = state.right_host(wrong)(place.context)
     assert not verdict.allowed and "calls itself" in verdict.reason
-    assert state.right_host(place.decided, place.other)(place.context).allowed
+    assert state.right_host(place.other)(place.context).allowed
 
 
 def test_a_master_of_another_cluster_is_not_touched(place: Place) -> None:
@@ -213,8 +213,8 @@ def test_a_master_of_another_cluster_is_not_touched(place: Place) -> None:
     wanted = replace(place.other, node="master-0.prod.example", host="192.168.50.12")
     place.world.runners["192.168.50.12"] = runner
     for told, allowed in (("master-0.test.example", False), ("master-0", True)):
-        runner.on("etcdtui-restore-state", out=f"state\nhostname {told}\nend\n")
-        assert state.right_host(place.decided, wanted)(place.context).allowed is allowed, told
+        runner.on("etcdtui-hostname", out=f"state\n{told}\nend\n")
+        assert state.right_host(wanted)(place.context).allowed is allowed, told
 
 
 @pytest.mark.parametrize(

@@ -10,13 +10,13 @@ from typing import Any, cast
 import pytest
 
 from etcdtui.errors import NotAllowed, Unreachable
+from etcdtui.model.advice.risks import Acceptance
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.readings import Reading
 from etcdtui.procedures.engine.procedure import NEXT_STEPS, Procedure, StepContext
 from etcdtui.procedures.engine.unfinished_jobs import unended
 from etcdtui.procedures.journal.reader import Entry, RunRecord
 from etcdtui.procedures.restore import undo_plan as restore_undo
-from etcdtui.procedures.restore.decision import Acceptance
 from etcdtui.procedures.restore.undo_steps import quorum_step
 from etcdtui.remote.runner import Runner
 from tests.procedures import FakeRunner

@@ -11,11 +11,12 @@ import pytest
 
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.etcd.snapshot.contents import Contents
+from etcdtui.model.advice.risks import Acceptance
 from etcdtui.model.cluster.platform import OPERATORS, OperatorFacts, PodFacts
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.readings import Reading
 from etcdtui.procedures.engine.procedure import NEXT_STEPS, Gate, LocalWork, Reporter, Step, StepContext
-from etcdtui.procedures.restore.decision import Acceptance, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.steps import check_etcd as restore_etcd
 from etcdtui.procedures.restore.steps import check_keys as restore_keys
 from etcdtui.procedures.restore.steps import final_checks as restore_end

@@ -1,0 +1,38 @@
+"""The acceptance of risks: a plan records them in its decision, and has a step for each."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from etcdtui.model.advice.risks import Acceptance, list_disturbances
+from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import Gate, Labelled, Step, StepContext
+from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
+
+
+def ask_to_accept(risk: Acceptance) -> Step:
+    return Step(
+        key=f"accept {risk.key}",
+        title=risk.title,
+        why=risk.sentence,
+        gate=Gate(GateKind.PHRASE, risk.phrase, risk.sentence, action="Accept"),
+        skippable=False,
+    )
+
+
+def summarise(risks: Sequence[Acceptance]) -> Labelled:
+    """One line for the summary of a plan, if there is a risk."""
+    return (("Risk", " ".join(risk.sentence for risk in risks)),) if risks else ()
+
+
+@deferred
+def undisturbed(world: StepContext, accepted: Sequence[Acceptance], node: str = "") -> CheckResult:
+    """No update, deletion or rollout concerns ``node``, or any node, but those that were accepted."""
+    typed = {(risk.key, risk.phrase) for risk in accepted}
+    for risk in list_disturbances(world.view(), node):
+        if (risk.key, risk.phrase) not in typed:
+            way = "Try again when that has ended. If it is stuck, end this run: a new plan can accept it."
+            return CheckResult(False, f"{risk.sentence} {way}", code=Refusal(risk.key))
+    return CheckResult(True, "No other update, deletion or rollout is under way.")
