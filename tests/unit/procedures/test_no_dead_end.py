@@ -1,0 +1,225 @@
+"""Over pairs of troubles, no two commands contradict each other, and no advice leads in a circle.
+
+Every pair of troubles of members is tried, with a seeded choice of alarm, update and access; and every single
+trouble with each alarm by each access, and with each update. Only codes are compared.
+"""
+
+from __future__ import annotations
+
+import random
+from dataclasses import replace
+from functools import cached_property
+from itertools import cycle, product
+from typing import Any, cast
+
+import pytest
+
+from etcdtui.errors import NotAllowed
+from etcdtui.model.advice.maintenance import may_take_down
+from etcdtui.model.advice.next_step import advise_member
+from etcdtui.model.advice.restore import Advice, AlternativeKind, Need, advise
+from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.reach import Reach
+from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.diagnosis.report import get_diagnosis
+from etcdtui.model.findings.all_rules import find
+from etcdtui.model.findings.codes import Code
+from etcdtui.monitoring.diagnoses import diagnose_members
+from etcdtui.procedures.engine.procedure import Procedure
+from etcdtui.procedures.repair.member_plan import RepairRequest
+from etcdtui.procedures.replace.plan import ReplaceRequest
+from etcdtui.procedures.restore import survey_data
+from etcdtui.refusals import Refusal
+from etcdtui.way_on import WayKind, WayOn
+from tests.procedures import plan_of
+from tests.support.troubles import ALARMS, LEARNER, TROUBLES, UPDATES, Situation, TroubledWorld
+
+SEED = 25
+REACHES = (Reach.SSH, Reach.API)
+PASSING = {Cause.STARTING, Cause.DEFRAGMENTING}
+
+
+def list_situations(third: str) -> list[Situation]:
+    chance = random.Random(f"{SEED} {third}")
+    updates = cycle(chance.sample(UPDATES, len(UPDATES)))
+    alone = [
+        Situation("none", third, alarm, next(updates), reach) for alarm, reach in product(ALARMS, REACHES)
+    ]
+    alone += [Situation(third=third, alarm=alarm, learner=True) for alarm in ("none", "NOSPACE")]
+    seconds = list(TROUBLES)[1 : list(TROUBLES).index(third) + 1]
+    settings = list(product(ALARMS, UPDATES, REACHES))
+    return [*alone, *(Situation(second, third, *chance.choice(settings)) for second in seconds)]
+
+
+class Commands:
+    """What each command says in one situation. Each probes for itself, as in a process of its own."""
+
+    def __init__(self, situation: Situation, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.situation, self.world = situation, TroubledWorld(situation)
+        monkeypatch.setattr(survey_data, "read_position", self.world.read_position)
+        self.view = diagnose_members(self.world)
+        self.health = judge(self.view)
+        self.findings = find(self.view, self.health)
+        self.failed = [row for row in self.health.members if not row.well]
+        self._plans: dict[object, Procedure | NotAllowed] = {}
+
+    @cached_property
+    def restore(self) -> Advice:
+        return advise(*survey_data.gather(self.world), ())
+
+    def plan(self, kind: WayKind, member_id: int) -> Procedure | NotAllowed:
+        request = (
+            RepairRequest(member_id) if kind is WayKind.REPAIR else ReplaceRequest(member_id, (member_id,))
+        )
+        if request not in self._plans:
+            try:
+                self._plans[request] = plan_of(request, self.world)
+            except NotAllowed as refusal:
+                self._plans[request] = refusal
+        return self._plans[request]
+
+    def diagnose(self, member_id: int) -> WayOn:
+        row = self.health.member(member_id)
+        assert row is not None
+        return advise_member(self.view, self.health, row)
+
+    def find_cause(self, member_id: int | None) -> Cause | None:
+        seen = get_diagnosis(self.view, member_id or 0)
+        return seen.cause if seen else None
+
+    def list_advice(self) -> list[WayOn]:
+        """Where a user may begin."""
+        ways = [finding.way for finding in self.findings]
+        ways += [reason.way for reason in may_take_down(self.view, 0xA1).reasons]
+        ways += [
+            WayOn(kind, "", row.member.id)
+            for row in self.failed
+            for kind in (WayKind.DIAGNOSE, WayKind.REPAIR)
+        ]
+        kinds = {AlternativeKind.START: WayKind.DIAGNOSE, AlternativeKind.REPLACE: WayKind.REPLACE}
+        ways += [WayOn(kinds[one.kind], "", one.member_id) for one in self.restore.ways if one.kind in kinds]
+        return [way for way in ways if way is not None]
+
+    def take(self, way: WayOn) -> WayOn | None:
+        """Do as advised; returns the next advice, or None at an action or a task."""
+        if way.kind is WayKind.BY_HAND:
+            assert way.sentence
+        elif way.kind is WayKind.WAIT:
+            assert self.find_cause(way.member_id) in PASSING, "it waits for what may never end"
+        elif way.kind is WayKind.RESTORE:
+            assert self.restore.need is Need.YES, "it sends to a restore that is advised against"
+        else:
+            assert way.member_id is not None
+            if way.kind is WayKind.DIAGNOSE:
+                return self.diagnose(way.member_id)
+            made = self.plan(way.kind, way.member_id)
+            if isinstance(made, NotAllowed):
+                assert made.way is not None and made.code is not Refusal.UNSPECIFIED, f"dead end: {made}"
+                return made.way
+            self._check_start(made, way.member_id)
+        return None
+
+    def _check_start(self, made: Procedure, member_id: int) -> None:
+        """A plan is an action only if it can begin."""
+        keys = [step.key for step in made.steps]
+        if self.situation.alarm == "NOSPACE" and self.situation.quorum:
+            assert not [key for key in keys if key.startswith(("guard", "secret", "open"))], (
+                "it writes to the API"
+            )
+        if made.kind != "replace":  # its checks ask the hosts much more, and have tests of their own
+            world: Any = self.world
+            if self.world.reach is Reach.API:  # its first step makes a debug pod
+                world = TroubledWorld(replace(self.situation, reach=Reach.SSH))
+            checks = [step.prechecks for step in made.steps if step.prechecks and "backup" not in step.key]
+            for check in checks[0] if checks else ():
+                result = check(world)
+                assert result.allowed, f"its plan cannot begin: {result.reason}"
+
+
+def check_agreement(commands: Commands) -> None:
+    situation = commands.situation
+    assert Code.INTERNAL_ERROR not in [finding.code for finding in commands.findings]
+    reasons = may_take_down(commands.view, 0xA1).reasons
+    for row in commands.failed:
+        member_id, way = row.member.id, commands.diagnose(row.member.id)
+        for finding in commands.findings:
+            if finding.code is Code.MEMBER_FAILED and finding.member_id == member_id:
+                assert (finding.cause, finding.way) == (commands.find_cause(member_id), way)
+        assert member_id == 0xA1 or way in [reason.way for reason in reasons], "maintenance says otherwise"
+        repair, replacement = (commands.plan(kind, member_id) for kind in (WayKind.REPAIR, WayKind.REPLACE))
+        advised = way.kind if way.member_id == member_id else None
+        if isinstance(repair, NotAllowed):
+            assert advised is not WayKind.REPAIR, f"fix refuses what is advised: {repair}"
+            assert repair.way == way, f"fix advises otherwise: {repair}"
+        else:
+            assert advised is WayKind.REPAIR, "fix plans what is not advised"
+        recommended = isinstance(replacement, Procedure) and not replacement.warning
+        assert recommended == (advised is WayKind.REPLACE), (
+            f"replace says otherwise: {str(replacement)[:300]}"
+        )
+    returns = [one.returns for one in situation.troubles.values()]
+    if situation.quorum or returns.count(True) >= 2:
+        assert commands.restore.need is Need.NO
+    elif returns.count(False) == 2:
+        assert commands.restore.need is Need.YES
+        assert commands.findings[0].way and commands.findings[0].way.kind is WayKind.RESTORE
+    else:
+        assert commands.restore.need is not Need.NO, "it promises a quorum that may not return"
+    for one in commands.restore.ways:
+        if one.kind is AlternativeKind.START:
+            assert (
+                situation.quorum or situation.troubles[cast(int, one.member_id) - 0xA0].returns is not False
+            )
+
+
+def check_advice_ends(commands: Commands) -> None:
+    for first in commands.list_advice():
+        way: WayOn | None = first
+        taken: list[tuple[WayKind, int | None]] = []
+        while way is not None:
+            assert (way.kind, way.member_id) not in taken, f"circle: {taken}"
+            taken.append((way.kind, way.member_id))
+            way = commands.take(way)
+
+
+@pytest.mark.parametrize("third", TROUBLES)
+def test_commands_agree_and_their_advice_ends_in_an_action_or_a_task(
+    third: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for situation in list_situations(third):
+        commands = Commands(situation, monkeypatch)
+        try:
+            check_agreement(commands)
+            check_advice_ends(commands)
+        except AssertionError as failure:
+            failure.add_note(repr(situation))
+            raise
+
+
+@pytest.mark.parametrize("name", [name for name, trouble in TROUBLES.items() if trouble.fault])
+def test_finding_of_a_failed_member_names_its_cause(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    findings = Commands(Situation(third=name), monkeypatch).findings
+    assert [one.cause for one in findings if one.code is Code.MEMBER_FAILED] == [TROUBLES[name].cause]
+
+
+def test_nospace_is_repaired_during_any_update(monkeypatch: pytest.MonkeyPatch) -> None:
+    for update, reach in product(UPDATES, REACHES):
+        made = Commands(Situation(alarm="NOSPACE", update=update, reach=reach), monkeypatch).plan(
+            WayKind.REPAIR, 0xA1
+        )
+        assert isinstance(made, Procedure) and made.kind == "nospace"
+
+
+@pytest.mark.parametrize("third", ["none", "stopped"])
+def test_learner_that_never_started_is_one_finding_and_not_waited_for(
+    third: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    commands = Commands(Situation(third=third, learner=True), monkeypatch)
+    (finding,) = (one for one in commands.findings if one.member_id == LEARNER.id)
+    assert "does not vote" in finding.sentence and "never started" in finding.sentence
+    assert finding.way and finding.way.kind is (WayKind.REPLACE if third == "none" else WayKind.BY_HAND)
+    assert not {Code.LEARNER, Code.NODES_DIFFER} & {one.code for one in commands.findings}
+    refusals = [
+        reason for reason in may_take_down(commands.view, 0xA1).reasons if LEARNER.label in reason.sentence
+    ]
+    assert [reason.way for reason in refusals] == [finding.way]
