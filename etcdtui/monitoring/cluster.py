@@ -26,6 +26,7 @@ from etcdtui.monitoring.watchers.api_watcher import ApiWatcher
 from etcdtui.monitoring.watchers.backup_watchers import Places
 from etcdtui.monitoring.watchers.host_watchers import HostWatcher
 from etcdtui.monitoring.watchers.watcher import Watcher
+from etcdtui.openshift.host.host_scripts import article_health, article_lines
 from etcdtui.openshift.paths import Layout
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.stores.factory import open_backup_locations
@@ -34,6 +35,8 @@ if TYPE_CHECKING:
     from etcdtui.model.cluster.probe import Probe
     from etcdtui.monitoring.live_keys import LiveKeys
     from etcdtui.remote.kubernetes.api import Api
+
+HEALTH_TIMEOUT = 30.0  # seconds
 
 
 class Cluster:
@@ -189,10 +192,11 @@ class Cluster:
 
     def canonical_health(self) -> tuple[str, str, str]:
         """Host, ``etcdctl endpoint health`` as typed by hand, and its raw output. Blocks."""
-        from etcdtui.monitoring.etcdctl_health import canonical_health
-
         query_host = self._selector.chosen()
-        return canonical_health(query_host, self.looking_layout(query_host.host, etcd=True))
+        layout = self.looking_layout(query_host.host, etcd=True)
+        done = query_host.runner.run(article_health(layout), timeout=HEALTH_TIMEOUT)
+        said = "\n".join(part for part in (done.out().rstrip(), done.err().rstrip()) if part)
+        return query_host.host, "\n".join(article_lines(layout)), f"{said}\nexit {done.status}"
 
     def live_keys(self, cancelled: Callable[[], bool]) -> LiveKeys:
         """Iterates over the keys of the running cluster, reading page by page. Raises Unreachable."""

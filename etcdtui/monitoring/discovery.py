@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 from etcdtui.config.clusters import ClusterConfig, Host
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.model.members import Member, MemberList
-from etcdtui.openshift.facade import HostAccess
+from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.text import clean
 
 _NAME = re.compile(r"[A-Za-z0-9._:%][A-Za-z0-9._:%-]*\Z")

@@ -6,7 +6,7 @@ import threading
 
 from etcdtui.config.clusters import ClusterConfig, Host
 from etcdtui.monitoring.discovery import Identity, KnownHost, found_host, identity_of, loopback, twins
-from etcdtui.openshift.facade import HostAccess
+from etcdtui.openshift.host.host_output import HostAccess
 
 
 class HostRegistry:

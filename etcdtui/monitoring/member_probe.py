@@ -25,8 +25,8 @@ from etcdtui.monitoring.query_host import QueryHost
 from etcdtui.openshift import pod_containers
 from etcdtui.openshift.api_objects import PODS
 from etcdtui.openshift.etcd_pod import is_exec, pod_on
-from etcdtui.openshift.facade import script_failed
 from etcdtui.openshift.host.host_clock import Asked
+from etcdtui.openshift.host.host_output import script_failed
 from etcdtui.openshift.host.probe_output import parse_machine, parse_member, parse_try
 from etcdtui.openshift.host.probe_scripts import member_script, try_script
 from etcdtui.openshift.paths import Layout

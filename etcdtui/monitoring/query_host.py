@@ -10,7 +10,7 @@ from etcdtui.errors import Unreachable
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.cluster.health import judge
 from etcdtui.monitoring.cluster_state import ClusterState
-from etcdtui.openshift.facade import HostAccess
+from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.remote.runner import Runner
 
 

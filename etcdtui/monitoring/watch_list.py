@@ -28,7 +28,7 @@ from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
 from etcdtui.monitoring.watchers.host_watchers import HostWatcher, LinkWatcher
 from etcdtui.monitoring.watchers.stored_version import StoredVersionWatcher
 from etcdtui.monitoring.watchers.watcher import Watcher
-from etcdtui.openshift.facade import HostAccess
+from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.text import clean
 
 LIST_HOLDS = 8.0  # seconds for which a member list from a member with a leader outranks others

@@ -17,7 +17,8 @@ from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.connections import connect
 from etcdtui.monitoring.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
-from etcdtui.openshift.facade import access_script, parse_access
+from etcdtui.openshift.host.host_output import parse_access
+from etcdtui.openshift.host.host_scripts import access_script
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.ping import Ping
 from etcdtui.remote.runner import Runner

@@ -24,7 +24,8 @@ from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import Transport
 from etcdtui.monitoring.gateway_connection import open_pipe
 from etcdtui.monitoring.query_host import QueryHost
-from etcdtui.openshift.facade import HostAccess, access_script, parse_access
+from etcdtui.openshift.host.host_output import HostAccess, parse_access
+from etcdtui.openshift.host.host_scripts import access_script
 from etcdtui.procedures.backup.plan import BackupRequest
 from etcdtui.procedures.engine.procedure import Event, Finished
 from etcdtui.procedures.service import Operations

@@ -13,8 +13,7 @@ from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.problems import problem_of
 from etcdtui.monitoring.watchers.watcher import Watcher
-from etcdtui.openshift.api_objects import NODES
-from etcdtui.openshift.facade import collect, parse_nodes
+from etcdtui.openshift.api_objects import NODES, collect, parse_nodes
 
 if TYPE_CHECKING:
     from etcdtui.remote.kubernetes.api import Api

@@ -20,17 +20,16 @@ from etcdtui.monitoring.problems import problem_of
 from etcdtui.monitoring.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.openshift.etcd_pod import is_exec, of_pod
-from etcdtui.openshift.facade import (
+from etcdtui.openshift.host.host_clock import Asked
+from etcdtui.openshift.host.host_glance import glance_script
+from etcdtui.openshift.host.host_output import (
     HostAccess,
-    access_script,
-    glance_script,
-    look_script,
     parse_access,
     parse_glance,
     parse_look,
     script_failed,
 )
-from etcdtui.openshift.host.host_clock import Asked
+from etcdtui.openshift.host.host_scripts import access_script, look_script
 from etcdtui.openshift.paths import Layout
 
 PATIENCE = 1.2  # seconds for the echo before a host counts as unreachable, unless its last one was slow

@@ -29,7 +29,7 @@ from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.query_host import QueryHostSelector
 from etcdtui.monitoring.saved_inventory import Inventory, path_of, remember
 from etcdtui.monitoring.watchers.stored_version import StoredVersionWatcher
-from etcdtui.openshift.facade import HostAccess
+from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.inspect import ReadProgress, prove_again
 from etcdtui.procedures.backup.manifests import parsed

@@ -22,7 +22,7 @@ from etcdtui.monitoring.query_host import QueryHostSelector
 from etcdtui.monitoring.readiness import hosts_read, places_listed, settled, ssh_tried
 from etcdtui.monitoring.saved_inventory import Inventory, Memory, path_of, recall, remember
 from etcdtui.monitoring.watchers.watcher import Watcher
-from etcdtui.openshift.facade import HostAccess
+from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.remote.runner import Runner
 from tests.views import NOW, endpoint, healthy, host, member
 from tests.waiting import GIVE_UP

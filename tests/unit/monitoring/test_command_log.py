@@ -11,8 +11,8 @@ from etcdtui.errors import TimedOut, Unreachable
 from etcdtui.etcd import commands
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.monitoring.command_log import KEPT, CommandLog, LoggedRunner
-from etcdtui.openshift.facade import article_lines
 from etcdtui.openshift.host import host_scripts
+from etcdtui.openshift.host.host_scripts import article_lines
 from etcdtui.openshift.host.probe_scripts import member_script
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.command_wrapping import ending_with_stdin

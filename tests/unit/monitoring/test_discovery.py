@@ -17,7 +17,7 @@ from etcdtui.model.members import MemberList
 from etcdtui.monitoring import Cluster, saved_inventory
 from etcdtui.monitoring.discovery import Identity, KnownHost, found_host, supposed, twins
 from etcdtui.monitoring.saved_inventory import Inventory, path_of, recall
-from etcdtui.openshift.facade import HostAccess, parse_access
+from etcdtui.openshift.host.host_output import HostAccess, parse_access
 from etcdtui.remote.runner import Completed, Runner, Stream
 from tests.views import healthy, member
 from tests.views import host as view_of_host

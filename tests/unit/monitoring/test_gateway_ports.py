@@ -19,7 +19,7 @@ from etcdtui.monitoring.gateway_connection import gateway_ports
 from etcdtui.monitoring.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers import endpoint_watcher as endpoints
 from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
-from etcdtui.openshift.facade import HostAccess
+from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.remote.etcd_pipe import PipeResponse
 from tests.recorded import recorded
 from tests.views import member, status

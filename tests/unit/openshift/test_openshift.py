@@ -35,7 +35,7 @@ from etcdtui.model.backups.host_files import join
 from etcdtui.model.cluster.platform import NodeUpdate, PoolFacts
 from etcdtui.openshift import api_objects as objects
 from etcdtui.openshift import etcd_pod, machines
-from etcdtui.openshift import facade as openshift
+from etcdtui.openshift.host import host_glance, host_output, host_scripts
 from etcdtui.openshift.host.host_clock import Asked
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.command_wrapping import split_sudo
@@ -106,8 +106,8 @@ class Master:
         environment = {"PATH": self.path, "HOME": "/", "LANG": "C.UTF-8"}
         return subprocess.run(argv, capture_output=True, env=environment, timeout=GIVE_UP, check=False)
 
-    def access(self) -> openshift.HostAccess:
-        return openshift.parse_access(self.run(openshift.access_script(self.layout)).stdout, "master-1")
+    def access(self) -> host_output.HostAccess:
+        return host_output.parse_access(self.run(host_scripts.access_script(self.layout)).stdout, "master-1")
 
 
 @pytest.fixture
@@ -214,15 +214,15 @@ class TestAccess:
     )
     def test_sudo_refuses(self, master: Master, said: str, kind: type[EtcdTuiError]) -> None:
         master.standin("sudo", f"echo '{said}' >&2; exit 1")
-        argv = openshift.access_script(replace(master.layout, sudo=("sudo", "-n")))
+        argv = host_scripts.access_script(replace(master.layout, sudo=("sudo", "-n")))
         done = master.run(argv)
-        error = openshift.script_failed("master-1", done.returncode, done.stderr.decode())
+        error = host_output.script_failed("master-1", done.returncode, done.stderr.decode())
         assert type(error) is kind
         assert "master-1" in error.message and said.rstrip(".") in error.message
 
     def test_sudo_comes_first_so_that_a_time_limit_goes_inside_it(self, master: Master) -> None:
         layout = replace(master.layout, sudo=("sudo", "-n"))
-        for argv in (openshift.access_script(layout), openshift.look_script(layout)):
+        for argv in (host_scripts.access_script(layout), host_scripts.look_script(layout)):
             assert split_sudo(argv)[0] == ("sudo", "-n")
             assert master.run(split_sudo(argv)[1]).returncode == 0
 
@@ -258,14 +258,14 @@ def test_which_node_this_is(certificate: str, hostname: str, names: list[str], o
     lines = ["etcdtui access", f"hostname {hostname}"]
     lines += [f'env export NODE_{i}_ETCD_NAME="{name}"' for i, name in enumerate(names)]
     lines += [f"cert {certificate}"] if certificate else []
-    assert openshift.parse_access("\n".join(lines)).node == own
+    assert host_output.parse_access("\n".join(lines)).node == own
 
 
 class TestLook:
     def look(self, master: Master, now: float = 0.0) -> Any:
-        done = master.run(openshift.look_script(master.layout))
+        done = master.run(host_scripts.look_script(master.layout))
         assert done.returncode == 0, done
-        return openshift.parse_look(done.stdout, Asked(now, now), "master-1")
+        return host_output.parse_look(done.stdout, Asked(now, now), "master-1")
 
     def test_a_whole_host(self, master: Master) -> None:
         layout = master.layout
@@ -322,8 +322,8 @@ class TestLook:
         master.standin("pgrep", '[ "$2" = phc2sys ]' if ptp else "false")
         whole = self.look(master)
         assert (whole.time_source.lost, whole.time_source.without_chrony) == (lost, without_chrony)
-        glanced = master.run(openshift.glance_script(master.layout, whole)).stdout
-        assert openshift.parse_glance(glanced, Asked(0, 0), whole).time_source == whole.time_source
+        glanced = master.run(host_glance.glance_script(master.layout, whole)).stdout
+        assert host_output.parse_glance(glanced, Asked(0, 0), whole).time_source == whole.time_source
 
     def test_a_glance_tells_what_changes_by_itself(self, master: Master) -> None:
         master.write(f"{master.layout.jobs}/backup-1/start", "1789999999\n")
@@ -336,8 +336,8 @@ class TestLook:
         master.standin("chronyc", f"echo 'Reference ID : C0A83201 (ntp1)'; echo 'Ref time (UTC) : {heard}'")
 
         def glance(now: float) -> Any:
-            done = master.run(openshift.glance_script(master.layout, whole))
-            return openshift.parse_glance(done.stdout, Asked(now, now), whole, "master-1")
+            done = master.run(host_glance.glance_script(master.layout, whole))
+            return host_output.parse_glance(done.stdout, Asked(now, now), whole, "master-1")
 
         os.unlink(master.layout.at(f"{master.layout.jobs}/backup-1/rc"))
         master.write(f"{master.layout.jobs}/lock", '{"run": "r", "since": 1}')
@@ -359,14 +359,14 @@ class TestLook:
         whole = self.look(master)
         fields = {name: getattr(master.layout, name) for name in Layout.__dataclass_fields__}
         master.write(changed.format(**fields), "more")
-        done = master.run(openshift.glance_script(master.layout, whole))
-        assert openshift.parse_glance(done.stdout, Asked(0, 0), whole, "master-1") is None
+        done = master.run(host_glance.glance_script(master.layout, whole))
+        assert host_output.parse_glance(done.stdout, Asked(0, 0), whole, "master-1") is None
 
     def test_a_glance_on_a_host_that_cannot_tell_changes(self, master: Master) -> None:
         master.standin("stat", "exit 1")
         whole = self.look(master)
-        done = master.run(openshift.glance_script(master.layout, whole))
-        assert openshift.parse_glance(done.stdout, Asked(0, 0), whole, "master-1") is None
+        done = master.run(host_glance.glance_script(master.layout, whole))
+        assert host_output.parse_glance(done.stdout, Asked(0, 0), whole, "master-1") is None
 
     def test_what_a_restore_would_stumble_over(self, master: Master) -> None:
         data = master.layout.data
@@ -508,29 +508,29 @@ class TestLook:
 class TestArticle:
     def test_it_is_what_a_human_types(self, master: Master) -> None:
         master.standin("etcdctl", 'env | grep ETCDCTL_ | sort; echo "$@"')
-        said = master.run(openshift.article_health(master.layout)).stdout.decode()
+        said = master.run(host_scripts.article_health(master.layout)).stdout.decode()
         host = master.layout.at(master.layout.host_certificates)
         assert f"ETCDCTL_CERT={host}/secrets/" in said and said.endswith("endpoint health\n")
 
     def test_etcds_own_pod_needs_no_preparation(self) -> None:
         inside = etcd_pod.inside("etcd-masternode1")
-        assert openshift.article_health(inside)[-4:] == ("--", "etcdctl", "endpoint", "health")
+        assert host_scripts.article_health(inside)[-4:] == ("--", "etcdctl", "endpoint", "health")
         typed = ("oc rsh -n openshift-etcd -c etcdctl etcd-masternode1", "etcdctl endpoint health")
-        assert openshift.article_lines(inside) == typed
+        assert host_scripts.article_lines(inside) == typed
 
     def test_in_the_container(self, master: Master) -> None:
         master.path = f"{master.bin}:/nowhere"
         for name in ("bash", "head", "sed"):
             found = next(p for p in (Path(f"/usr/bin/{name}"), Path(f"/bin/{name}")) if p.exists())
             (master.bin / name).symlink_to(found)
-        none = master.run(openshift.article_health(master.layout))
+        none = master.run(host_scripts.article_health(master.layout))
         assert none.returncode == 127 and b"no etcdctl" in none.stderr
         master.standin("crictl", 'case "$1" in ps) echo 4f2a;; *) echo "$@";; esac')
-        said = master.run(openshift.article_health(master.layout)).stdout
+        said = master.run(host_scripts.article_health(master.layout)).stdout
         assert said == b"exec 4f2a etcdctl endpoint health\n"
 
     def test_no_etcd_on_this_host(self, tmp_path: Path) -> None:
-        done = Master(tmp_path / "x").run(openshift.article_health(Layout(root=str(tmp_path), sudo=())))
+        done = Master(tmp_path / "x").run(host_scripts.article_health(Layout(root=str(tmp_path), sudo=())))
         assert done.returncode == 1 and b"cannot be read" in done.stderr
 
 
@@ -544,8 +544,8 @@ def test_any_output_raises_nothing_but_ours(words: list[str], text: str) -> None
     body = "\n".join(word + text for word in words)
     for title in ("", "etcdtui access\n", "etcdtui look\n"):
         for parse in (
-            lambda said: openshift.parse_access(said, "h"),
-            lambda said: openshift.parse_look(said, Asked(1.0, 1.0), "h"),
+            lambda said: host_output.parse_access(said, "h"),
+            lambda said: host_output.parse_look(said, Asked(1.0, 1.0), "h"),
         ):
             try:
                 parse(title + body)
@@ -558,13 +558,13 @@ def test_any_output_raises_nothing_but_ours(words: list[str], text: str) -> None
 )
 def test_nothing_of_ours_in_the_output(output: bytes) -> None:
     with pytest.raises(UnexpectedOutput, match=r"did not run etcdtui.s script"):
-        openshift.parse_look(output, Asked(1.0, 1.0), "h")
+        host_output.parse_look(output, Asked(1.0, 1.0), "h")
     with pytest.raises(UnexpectedOutput):
-        openshift.parse_access(output, "h")
+        host_output.parse_access(output, "h")
 
 
 def test_a_banner_before_our_lines_is_passed_over() -> None:
-    facts = openshift.parse_look(
+    facts = host_output.parse_look(
         b"Red Hat CoreOS\n[systemd]\netcdtui look\nhostname m1\nend\n", Asked(1.0, 1.0)
     )
     assert facts.hostname == "m1" and facts.clock_offset is None and facts.data_disk is None
@@ -577,7 +577,7 @@ def test_odd_values_are_left_out() -> None:
         "certificate notAfter=Feb  3 04:05:06 2027 GMT /c d.crt\n"
         "df-backups server:/a b  1000 400 -5 101% /mnt/with space\ndi-backups x 0 0 0 - /mnt\n"
     )
-    facts = openshift.parse_look(said, Asked(1.0, 1.0))
+    facts = host_output.parse_look(said, Asked(1.0, 1.0))
     assert facts.data_disk is None and facts.backups == ()
     assert [(c.path, c.not_after) for c in facts.certificates] == [("/c d.crt", 1801627506.0)]
     assert facts.backup_disk is not None
@@ -609,7 +609,7 @@ def condition(kind: str, status: str, message: str = "", reason: str = "R") -> d
 )
 def test_the_operators_word(message: str, available: int, members: int) -> None:
     resource = {"status": {"conditions": [condition("EtcdMembersAvailable", "True", message, "EtcdQuorate")]}}
-    word = openshift.operator_word(openshift.parse_conditions(resource))
+    word = objects.operator_word(objects.parse_conditions(resource))
     assert word is not None
     assert (word.available, word.members, word.message) == (available, members, message)
     assert word.changed == 1_789_984_800.0
@@ -617,10 +617,10 @@ def test_the_operators_word(message: str, available: int, members: int) -> None:
 
 @pytest.mark.parametrize("message", ["", "unknown members", "all well", *NASTY])
 def test_words_without_numbers(message: str) -> None:
-    conditions = openshift.parse_conditions(
+    conditions = objects.parse_conditions(
         {"status": {"conditions": [condition("EtcdMembersAvailable", "True", message)]}}
     )
-    assert openshift.operator_word(conditions) is None
+    assert objects.operator_word(conditions) is None
 
 
 def node(name: str, *, ready: str | None = "True", label: str = "master", **spec: Any) -> dict[str, Any]:
@@ -642,7 +642,7 @@ def test_nodes() -> None:
         node("m3", ready=None, label="control-plane"),
         node("a1", label="arbiter"),
     ]
-    found = openshift.parse_nodes(items)
+    found = objects.parse_nodes(items)
     assert [(n.name, n.ready, n.reason) for n in found] == [
         ("a1", True, ""),
         ("m1", True, ""),
@@ -676,14 +676,14 @@ def test_what_the_machine_config_operator_does_to_a_node(
 ) -> None:
     one = node("m1")
     one["metadata"]["annotations"] = {f"{_CONFIG}/{key}": value for key, value in annotations.items()}
-    (found,) = openshift.parse_nodes([one])
+    (found,) = objects.parse_nodes([one])
     assert found.update is update
 
 
 def test_a_node_that_is_to_go() -> None:
     going = node("m2")
     going["metadata"]["deletionTimestamp"] = "2026-11-24T00:00:00Z"
-    found = openshift.parse_nodes([node("m1", unschedulable=True), going, node("m3", unschedulable="no")])
+    found = objects.parse_nodes([node("m1", unschedulable=True), going, node("m3", unschedulable="no")])
     assert [(n.cordoned, n.deleting) for n in found] == [(True, False), (False, True), (False, False)]
 
 
@@ -731,7 +731,7 @@ def test_pods() -> None:
         pod("revision-pruner-7-m1", [False]),
         {"metadata": {"name": "etcd-m3", "labels": None}, "spec": None, "status": None},
     ]
-    found = openshift.parse_pods(items)
+    found = objects.parse_pods(items)
     assert [(p.name, p.node, p.ready, p.containers) for p in found] == [
         ("etcd-m1", "m1", 5, 5),
         ("etcd-m2", "m2", 3, 4),
@@ -754,7 +754,7 @@ def test_operators_and_version() -> None:
         },
         {"metadata": {"name": "dns"}, "status": None},
     ]
-    dns, etcd = openshift.parse_operators(items)
+    dns, etcd = objects.parse_operators(items)
     assert (etcd.available, etcd.progressing, etcd.degraded, etcd.message) == (
         True,
         True,
@@ -763,7 +763,7 @@ def test_operators_and_version() -> None:
     )
     assert not dns.available
     version = {"status": {"desired": {"version": "4.16.3"}}, "spec": {"clusterID": "abc"}}
-    assert openshift.parse_version(version) == ("4.16.3", "abc")
+    assert objects.parse_version(version) == ("4.16.3", "abc")
 
 
 @pytest.mark.parametrize(
@@ -803,14 +803,14 @@ class FakeApi:
 
 def test_collect() -> None:
     api = FakeApi()
-    facts = openshift.collect(api.get_list, api.get)
+    facts = objects.collect(api.get_list, api.get)
     assert facts.word is not None and facts.word.members == 3
     assert facts.version == "4.16.3" and facts.nodes[0].name == "m1" and facts.missing == ()
 
 
 def test_narrow_rights_leave_the_rest() -> None:
     api = FakeApi(nodes=Forbidden("no"), clusteroperators=TimedOut("It gave no answer."))
-    facts = openshift.collect(api.get_list, api.get)
+    facts = objects.collect(api.get_list, api.get)
     assert facts.word is not None and facts.nodes == ()
     assert facts.missing == (
         "The nodes: not readable with this login.",
@@ -820,30 +820,30 @@ def test_narrow_rights_leave_the_rest() -> None:
 
 def test_a_node_goes_with_its_machine() -> None:
     api = FakeApi()
-    assert [n.deleting for n in openshift.collect(api.get_list, api.get).nodes] == [True, False]
+    assert [n.deleting for n in objects.collect(api.get_list, api.get).nodes] == [True, False]
 
 
 def test_pools_that_may_not_be_read_are_named_and_those_that_are_not_there_are_none() -> None:
     api = FakeApi(machineconfigpools=Forbidden("no"))
-    facts = openshift.collect(api.get_list, api.get)
+    facts = objects.collect(api.get_list, api.get)
     assert facts.pools is None and facts.nodes
     assert facts.missing == ("The machine config pools: not readable with this login.",)
     api = FakeApi(machineconfigpools=NotFound("no such kind"), machines=NotFound("no such kind"))
-    facts = openshift.collect(api.get_list, api.get)
+    facts = objects.collect(api.get_list, api.get)
     assert facts.pools == () and facts.missing == () and not facts.nodes[0].deleting
 
 
 def test_a_dead_api_is_asked_once() -> None:
     api = FakeApi(all=Unreachable("gone"))
     with pytest.raises(Unreachable):
-        openshift.collect(api.get_list, api.get)
+        objects.collect(api.get_list, api.get)
     assert len(api.asked) == 1
 
 
 def test_when_nothing_may_be_read() -> None:
     api = FakeApi(all=Forbidden("no"))
     with pytest.raises(Forbidden):
-        openshift.collect(api.get_list, api.get)
+        objects.collect(api.get_list, api.get)
     assert len(api.asked) == 7
 
 
@@ -868,11 +868,11 @@ JSON = st.recursive(
 
 @given(JSON)
 def test_any_object_raises_nothing_but_ours(value: Any) -> None:
-    openshift.parse_nodes(value)
-    openshift.parse_pods(value)
-    openshift.parse_operators(value)
+    objects.parse_nodes(value)
+    objects.parse_pods(value)
+    objects.parse_operators(value)
     objects.parse_pools(value)
-    for parse in (openshift.parse_conditions, openshift.parse_version):
+    for parse in (objects.parse_conditions, objects.parse_version):
         try:
             parse(value)
         except UnexpectedOutput:

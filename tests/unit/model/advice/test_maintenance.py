@@ -36,7 +36,7 @@ from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.query_host import QueryHostSelector
-from etcdtui.openshift.facade import HostAccess
+from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.procedures.engine.procedure import Event, ManualTask, Procedure, Progress, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.member import maintenance

@@ -13,7 +13,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.query_host import QueryHostSelector
-from etcdtui.openshift.facade import HostAccess
+from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.engine.procedure import UserAnswer as Reply
 from etcdtui.procedures.journal.writer import Journal

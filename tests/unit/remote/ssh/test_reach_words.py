@@ -14,7 +14,7 @@ import pytest
 from paramiko.agent import AgentKey
 
 from etcdtui.errors import TimedOut, Unreachable
-from etcdtui.openshift.facade import access_script, look_script
+from etcdtui.openshift.host.host_scripts import access_script, look_script
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.local import LocalRunner
 from etcdtui.remote.output_capture import short
