@@ -45,7 +45,7 @@ class Resource:
 
     @property
     def custom(self) -> bool:
-        """Whether it is a custom resource, which does not support strategic merge patches."""
+        """Whether it is a custom resource."""
         return self.version.rpartition("/")[0].endswith(".openshift.io")
 
 

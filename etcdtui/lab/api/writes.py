@@ -8,13 +8,13 @@ from functools import partial
 from http import HTTPStatus
 from typing import Any
 
-from etcdtui.lab.api import patches
 from etcdtui.lab.api.objects import LabObjects
 from etcdtui.lab.api.resources import Resource
 from etcdtui.lab.metadata import Document, now
 from etcdtui.lab.object_store import ApiRefusal, conflict, invalid, not_found
 from etcdtui.lab.operators.machines import FINALIZER
 
+MERGE = "application/merge-patch+json"  # the only kind of patch that etcdtui sends
 _MODIFIED = "the object has been modified; please apply your changes to the latest version and try again"
 _TRIES = 5
 _METADATA = ("labels", "annotations", "finalizers", "ownerReferences")
@@ -159,21 +159,25 @@ def _object(resource: Resource, body: Any) -> Document:
 
 
 def _patched(resource: Resource, before: Document, body: Any, media: str) -> Document:
-    known = [patches.JSON, patches.MERGE] + ([] if resource.custom else [patches.STRATEGIC])
-    if media not in known:
-        text = (
-            "the body of the request was in an unknown format - accepted media types include: "
-            + ", ".join(known)
-        )
+    if media != MERGE:
+        text = f"the body of the request was in an unknown format - accepted media types include: {MERGE}"
         raise ApiRefusal(HTTPStatus.UNSUPPORTED_MEDIA_TYPE, "UnsupportedMediaType", text)
-    try:
-        after = patches.patched(before, body, media)
-    except ValueError as exc:
-        if media == patches.JSON:
-            text = f"the server rejected our request due to an error in our request: {exc}"
-            raise ApiRefusal(HTTPStatus.UNPROCESSABLE_ENTITY, "Invalid", text) from exc
-        raise ApiRefusal(HTTPStatus.BAD_REQUEST, "BadRequest", str(exc)) from exc
-    return _object(resource, after)
+    if not isinstance(body, dict):
+        raise ApiRefusal(HTTPStatus.BAD_REQUEST, "BadRequest", "a merge patch must be an object")
+    return _object(resource, merge(before, body))
+
+
+def merge(document: Any, patch: Any) -> Any:
+    """``document`` with a merge patch (RFC 7386): null removes."""
+    if not isinstance(patch, dict):
+        return patch
+    result = dict(document) if isinstance(document, dict) else {}
+    for key, value in patch.items():
+        if value is None:
+            result.pop(key, None)
+        else:
+            result[key] = merge(result.get(key), value)
+    return result
 
 
 def _check_approval(resource: Resource, name: str, after: Document) -> None:

@@ -20,8 +20,6 @@ from typing import Any, ClassVar
 
 import paramiko
 
-from etcdtui.lab.hosts.sftp import Files
-
 _CHUNK = 64 * 1024
 
 
@@ -150,7 +148,6 @@ def serve(settings: Settings) -> None:
 def _welcome(connection: socket.socket, key: paramiko.PKey, settings: Settings) -> None:
     transport = Transport(connection)
     transport.add_server_key(key)
-    transport.set_subsystem_handler("sftp", paramiko.SFTPServer, Files, settings.home)
     try:
         transport.start_server(server=Session(settings))
     except (paramiko.SSHException, OSError, EOFError):

@@ -162,7 +162,6 @@ class SshServer:
                 "KexAlgorithms -sntrup*",
                 f"ForceCommand {self.node.at('/usr/libexec/lab-session')}",
                 f"SetEnv {variables}",
-                f"Subsystem sftp {_sftp_server()}",
             )
         )
 
@@ -217,15 +216,3 @@ def _make_privilege_folder(sshd: str, config: Path) -> None:
     missing = re.search(r"Missing privilege separation directory: (\S+)", _complaints(sshd, config))
     if missing and os.geteuid() == 0:
         Path(missing.group(1)).mkdir(mode=0o755, parents=True, exist_ok=True)
-
-
-def _sftp_server() -> str:
-    for path in (
-        "/usr/lib/openssh/sftp-server",
-        "/usr/libexec/openssh/sftp-server",
-        "/usr/libexec/sftp-server",
-        "/usr/lib/ssh/sftp-server",
-    ):
-        if os.path.exists(path):
-            return path
-    return "internal-sftp"

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from etcdtui.lab.api import patches, resources, writes
+from etcdtui.lab.api import resources, writes
 from etcdtui.lab.metadata import Document
 from etcdtui.lab.object_store import ApiRefusal, Store
 from etcdtui.lab.operators.machines import FINALIZER
@@ -51,7 +51,7 @@ def machine(name: str = "lab-master-3", **metadata: Any) -> Document:
 
 
 def change(world: Any, resource: resources.Resource, name: str, body: Any, **more: Any) -> Document:
-    options = {"part": "", "media": patches.MERGE, "dry": False, **more}
+    options = {"part": "", "media": writes.MERGE, "dry": False, **more}
     return writes.change(world, resource, name, options["part"], body, options["media"], dry=options["dry"])
 
 
@@ -65,50 +65,7 @@ def change(world: Any, resource: resources.Resource, name: str, body: Any, **mor
     ],
 )
 def test_merge_patches(before: Any, patch: Any, after: Any) -> None:
-    assert patches.patched(before, patch, patches.MERGE) == after
-
-
-@pytest.mark.parametrize(
-    ("operations", "after"),
-    [
-        ([{"op": "add", "path": "/spec/x", "value": 1}], {"spec": {"a": [1, 2], "x": 1}}),
-        ([{"op": "replace", "path": "/spec/a/0", "value": 9}], {"spec": {"a": [9, 2]}}),
-        ([{"op": "add", "path": "/spec/a/-", "value": 3}], {"spec": {"a": [1, 2, 3]}}),
-        ([{"op": "remove", "path": "/spec/a"}], {"spec": {}}),
-        ([{"op": "move", "from": "/spec/a", "path": "/b~1c"}], {"spec": {}, "b/c": [1, 2]}),
-        ([{"op": "test", "path": "/spec/a", "value": [1, 2]}], {"spec": {"a": [1, 2]}}),
-    ],
-)
-def test_json_patches(operations: Any, after: Any) -> None:
-    before = {"spec": {"a": [1, 2]}}
-    assert patches.patched(before, operations, patches.JSON) == after
-    assert before == {"spec": {"a": [1, 2]}}
-
-
-@pytest.mark.parametrize(
-    "operation",
-    [
-        {"op": "remove", "path": "/nothing"},
-        {"op": "replace", "path": "/spec/b", "value": 1},
-        {"op": "test", "path": "/spec/a", "value": 1},
-        {"op": "add", "path": "/spec/a/7", "value": 1},
-        {"op": "explode", "path": "/spec"},
-        {"path": 5},
-    ],
-)
-def test_a_json_patch_that_does_not_fit_is_invalid(world: Any, operation: Any) -> None:
-    with pytest.raises(ApiRefusal) as refused:
-        change(world, ETCDS, "cluster", [operation], media=patches.JSON)
-    assert refused.value.code == HTTPStatus.UNPROCESSABLE_ENTITY
-
-
-def test_a_strategic_patch_merges_conditions_by_their_type() -> None:
-    before = {"conditions": [{"type": "Ready", "status": "True"}, {"type": "Disk", "status": "False"}]}
-    after = patches.patched(before, {"conditions": [{"type": "Ready", "status": "False"}]}, patches.STRATEGIC)
-    assert after["conditions"] == [
-        {"type": "Ready", "status": "False"},
-        {"type": "Disk", "status": "False"},
-    ]
+    assert writes.merge(before, patch) == after
 
 
 def test_the_guard_goes_off_and_on_again(world: Any) -> None:
@@ -142,15 +99,22 @@ def test_a_dry_run_changes_nothing(world: Any) -> None:
 @pytest.mark.parametrize(
     ("resource", "name", "body", "media", "code", "words"),
     [
-        (ETCDS, "other", {}, patches.MERGE, 404, 'etcds.operator.openshift.io "other" not found'),
-        (ETCDS, "cluster", {"spec": {}}, patches.STRATEGIC, 415, "accepted media types include"),
+        (ETCDS, "other", {}, writes.MERGE, 404, 'etcds.operator.openshift.io "other" not found'),
+        (
+            ETCDS,
+            "cluster",
+            {"spec": {}},
+            "application/strategic-merge-patch+json",
+            415,
+            "accepted media types include",
+        ),
         (ETCDS, "cluster", {"spec": {}}, "application/json", 415, "accepted media types include"),
-        (ETCDS, "cluster", {"metadata": {"resourceVersion": "7"}}, patches.MERGE, 409, "has been modified"),
-        (ETCDS, "cluster", {"spec": {"forceRedeploymentReason": 5}}, patches.MERGE, 422, "of type string"),
-        (ETCDS, "cluster", {"spec": {"unsupportedConfigOverrides": "x"}}, patches.MERGE, 422, "object"),
-        (ETCDS, "cluster", {"metadata": {"name": "x"}}, patches.MERGE, 400, "does not match the name"),
-        (ETCDS, "cluster", [], patches.MERGE, 400, "must be an object"),
-        (PODS, "etcd-masternode1", {}, patches.MERGE, 405, "does not allow this method"),
+        (ETCDS, "cluster", {"metadata": {"resourceVersion": "7"}}, writes.MERGE, 409, "has been modified"),
+        (ETCDS, "cluster", {"spec": {"forceRedeploymentReason": 5}}, writes.MERGE, 422, "of type string"),
+        (ETCDS, "cluster", {"spec": {"unsupportedConfigOverrides": "x"}}, writes.MERGE, 422, "object"),
+        (ETCDS, "cluster", {"metadata": {"name": "x"}}, writes.MERGE, 400, "does not match the name"),
+        (ETCDS, "cluster", [], writes.MERGE, 400, "must be an object"),
+        (PODS, "etcd-masternode1", {}, writes.MERGE, 405, "does not allow this method"),
     ],
 )
 def test_changes_that_are_refused(
@@ -201,13 +165,7 @@ def test_a_secret_goes_at_once_unless_it_is_another(world: Any) -> None:
 def test_a_node_keeps_only_the_taints_that_were_given_to_it(world: Any) -> None:
     given = [{"key": "mine", "effect": "NoSchedule"}]
     told = [*given, {"key": "node.kubernetes.io/unreachable", "effect": "NoExecute"}]
-    change(
-        world,
-        NODES,
-        "masternode1",
-        {"spec": {"unschedulable": True, "taints": told}},
-        media=patches.STRATEGIC,
-    )
+    change(world, NODES, "masternode1", {"spec": {"unschedulable": True, "taints": told}})
     assert writes.find(world, NODES, "masternode1")["spec"] == {"unschedulable": True, "taints": given}
 
 
@@ -222,6 +180,6 @@ def test_a_csr_is_approved_under_its_own_path_only(world: Any) -> None:
     assert told["status"]["conditions"][0]["type"] == "Approved"
     with pytest.raises(ApiRefusal, match="mutually exclusive"):
         both = {"status": {"conditions": [approved, {**approved, "type": "Denied"}]}}
-        change(world, CSRS, "csr-1", both, part="approval", media=patches.STRATEGIC)
+        change(world, CSRS, "csr-1", both, part="approval")
     with pytest.raises(ApiRefusal, match="could not find"):
         change(world, CSRS, "csr-1", csr, media=None, part="status")
