@@ -12,8 +12,8 @@ from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
 from etcdtui.lab import control, up
 from etcdtui.lab import releases as eras
 from etcdtui.lab.faults import actions
+from etcdtui.lab.faults.nodes import HIGHLY_AVAILABLE, NODES_OF
 from etcdtui.lab.hosts import sshd
-from etcdtui.lab.operators.topology import HIGHLY_AVAILABLE, NODES_OF
 
 _CODES = "Exit codes: 0 done, 1 it could not be done, 64 bad arguments, or no lab there."
 

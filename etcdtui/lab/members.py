@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import http.client
 import json
@@ -10,17 +11,20 @@ import ssl
 import threading
 import time
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from etcdtui.lab import paths as places
-
-if TYPE_CHECKING:
-    from etcdtui.lab.paths import Node
+from etcdtui.lab.paths import Node
 
 INTERVAL = 0.5
 DEADLINE = 2.0
 _IMPATIENT = 0.1  # until the first response
 _FRESH = 3.5  # seconds after which a response is outdated
+
+
+def encode(data: bytes) -> str:
+    """Keys and values are base64 in the gateway's JSON."""
+    return base64.b64encode(data).decode()
 
 
 def access(node: Node) -> ssl.SSLContext:

@@ -52,6 +52,23 @@ def not_found(resource: str, name: str) -> ApiRefusal:
     return ApiRefusal(HTTPStatus.NOT_FOUND, "NotFound", f'{resource} "{name}" not found')
 
 
+def no_such_path() -> ApiRefusal:
+    return ApiRefusal(HTTPStatus.NOT_FOUND, "NotFound", "the server could not find the requested resource")
+
+
+def not_allowed() -> ApiRefusal:
+    text = "the server does not allow this method on the requested resource"
+    return ApiRefusal(HTTPStatus.METHOD_NOT_ALLOWED, "MethodNotAllowed", text)
+
+
+def bad_request(why: str) -> ApiRefusal:
+    return ApiRefusal(HTTPStatus.BAD_REQUEST, "BadRequest", why)
+
+
+def already_exists(resource: str, name: str) -> ApiRefusal:
+    return ApiRefusal(HTTPStatus.CONFLICT, "AlreadyExists", f'{resource} "{name}" already exists')
+
+
 def retry_later(why: str) -> ApiRefusal:
     """The request can be repeated soon."""
     return ApiRefusal(HTTPStatus.TOO_MANY_REQUESTS, "TooManyRequests", why, {"retryAfterSeconds": 1})
@@ -103,8 +120,7 @@ class Store:
             meta = dict(document["metadata"])
             name = meta["name"]
             if name in self._objects.get(resource, {}):
-                text = f'{resource} "{name}" already exists'
-                raise ApiRefusal(HTTPStatus.CONFLICT, "AlreadyExists", text)
+                raise already_exists(resource, name)
             self._version += 1
             meta.setdefault("uid", str(uuid.uuid4()))
             meta.setdefault("creationTimestamp", now())

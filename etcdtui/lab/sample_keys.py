@@ -7,13 +7,11 @@ import json
 import random
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from etcdtui.lab.members import Gateway
-
-if TYPE_CHECKING:
-    from etcdtui.lab.metadata import Document
-    from etcdtui.lab.paths import Node
+from etcdtui.lab.members import Gateway, encode
+from etcdtui.lab.metadata import Document
+from etcdtui.lab.paths import Node
 
 _BATCH = 100  # etcd allows 128 operations in a transaction
 _WRITERS = 4
@@ -63,7 +61,7 @@ def delete_namespace(post: Callable[[str, dict[str, Any]], dict[str, Any]]) -> i
         if "{ns}" in kind:
             folder = f"/kubernetes.io/{kind.format(ns=VICTIM)}"
             # "0" follows "/".
-            span = {"key": _b64(f"{folder}/".encode()), "range_end": _b64(f"{folder}0".encode())}
+            span = {"key": encode(f"{folder}/".encode()), "range_end": encode(f"{folder}0".encode())}
             deleted += int(post("/v3/kv/deleterange", span).get("deleted", "0"))
     return deleted
 
@@ -73,7 +71,7 @@ def write(node: Node, count: int, cluster_version: Document) -> None:
     # Custom resources are stored as JSON.
     own = (CLUSTER_VERSION, json.dumps(cluster_version, separators=(",", ":")).encode())
     puts = [
-        {"requestPut": {"key": _b64(key.encode()), "value": _b64(value)}}
+        {"requestPut": {"key": encode(key.encode()), "value": encode(value)}}
         for key, value in (own, *entries(count - 1))
     ]
     batches = [puts[start : start + _BATCH] for start in range(0, len(puts), _BATCH)]
@@ -90,7 +88,3 @@ def write(node: Node, count: int, cluster_version: Document) -> None:
     with ThreadPoolExecutor(_WRITERS) as pool:
         for done in [pool.submit(send, batches[first::_WRITERS]) for first in range(_WRITERS)]:
             done.result()
-
-
-def _b64(data: bytes) -> str:
-    return base64.b64encode(data).decode()

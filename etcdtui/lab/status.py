@@ -5,18 +5,16 @@ from __future__ import annotations
 import contextlib
 import json
 from dataclasses import asdict
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from etcdtui.lab import paths as places
 from etcdtui.lab.action_registry import On, action
 from etcdtui.lab.faults.troubles import mark, old_data
+from etcdtui.lab.hosts.fleet import Host
+from etcdtui.lab.members import Member
 from etcdtui.lab.object_store import operator_resource
 from etcdtui.lab.operators import quorum_guard as guard
-
-if TYPE_CHECKING:
-    from etcdtui.lab.hosts.fleet import Host
-    from etcdtui.lab.members import Member
-    from etcdtui.lab.supervisor import Supervisor
+from etcdtui.lab.supervisor import Supervisor
 
 
 @action("status", On.LAB, looks=True)

@@ -9,20 +9,21 @@ import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from etcdtui.children import etcd_binaries as binaries
-from etcdtui.errors import CommandFailed
+from etcdtui.children.reaper import Reaper
+from etcdtui.errors import CommandFailed, NotAllowed
 from etcdtui.lab import paths as places
 from etcdtui.lab import sample_keys as content
 from etcdtui.lab import tree
 from etcdtui.lab.action_registry import Order
 from etcdtui.lab.api.objects import LabObjects, cluster_version
 from etcdtui.lab.api.server import ApiServer
-from etcdtui.lab.background_writes import Renewals
+from etcdtui.lab.background_writes import renew_leases
 from etcdtui.lab.hosts import manifests, sshd
 from etcdtui.lab.hosts.certificates import Authority, ssh_key, write_private
 from etcdtui.lab.hosts.fleet import Fleet, Power
+from etcdtui.lab.hosts.kubelet import Kubelet
 from etcdtui.lab.members import Monitor
 from etcdtui.lab.metadata import Document, Maker, now
 from etcdtui.lab.object_store import NODES, Store, operator_resource
@@ -30,15 +31,11 @@ from etcdtui.lab.operators import machine_config_pools as pools
 from etcdtui.lab.operators.etcd import OTHERS, Operator
 from etcdtui.lab.operators.machines import Machines
 from etcdtui.lab.operators.node_joining import Joining, register
-from etcdtui.lab.operators.revision_file import Revisions
+from etcdtui.lab.operators.revision_file import record_revisions
 from etcdtui.lab.operators.secrets import Keyring
 from etcdtui.lab.paths import Node, Plan
 from etcdtui.lab.releases import DEFAULT, LabRelease
-
-if TYPE_CHECKING:
-    from etcdtui.children.reaper import Reaper
-    from etcdtui.lab.hosts.kubelet import Kubelet
-    from etcdtui.lab.timing import Pace
+from etcdtui.lab.timing import Pace
 
 Say = Callable[[str], None]
 
@@ -99,8 +96,7 @@ class Supervisor:
         self.api = ApiServer(world, self.plan.api_port, access.token, *files)
         self.orders: list[Order] = []  # executed actions
         self.remembered: dict[bytes, bytes] = {}  # user keys with digests of their values
-        self.renewals = Renewals(self.operator.plan, self.monitor, lambda: self.api_wanted)
-        self.revisions = Revisions(self.fleet, self.monitor)
+        self._controllers: list[threading.Thread] = []
         self._stopping = threading.Event()
 
     def start(self, keys: int) -> None:
@@ -125,24 +121,35 @@ class Supervisor:
                 raise CommandFailed(f"etcd did not take the lab's keys: {exc}.") from exc
         self.say("starting the API server and the etcd operator")
         self.api.start()
-        self.operator.start()
-        self.machines.start()
-        threading.Thread(target=self._watch_api, name="api-watch", daemon=True).start()
+        self.operator.look()
+        self._controllers = [self._spawn(self.machines.work), self._spawn(self.operator.work)]
+        self._spawn(self._watch_api)
         if keys:
-            self.renewals.start()
+            self._spawn(renew_leases, self.operator.plan, self.monitor, lambda: self.api_wanted)
         if "etcd-rev" in self.plan.era.containers:
-            self.revisions.start()
+            self._spawn(record_revisions, self.fleet, self.monitor)
 
     def close(self) -> None:
         """Stop everything, in the fastest order."""
         self._stopping.set()
-        self.renewals.close()
-        self.revisions.close()
-        self.machines.close()
-        self.operator.close()
+        for controller in self._controllers:  # they may be building a host
+            controller.join(20)
         self.monitor.close()
         self.api.stop()
         self.fleet.close()
+
+    def post(self, path: str, body: Document) -> Document:
+        """Send a request to a healthy member. Raises NotAllowed without one, and OSError."""
+        for node in self.operator.plan().nodes:
+            if self.monitor.healthy(node.name):
+                return self.monitor.post(node.name, path, body)
+        raise NotAllowed("No member of this lab serves reads and writes now.")
+
+    def _spawn(self, work: Callable[..., None], *arguments: object) -> threading.Thread:
+        """Run ``work`` in a thread; its last argument is an event that asks it to end."""
+        thread = threading.Thread(target=work, args=(*arguments, self._stopping), daemon=True)
+        thread.start()
+        return thread
 
     def _lay_out(self, programs: binaries.Binaries) -> tuple[tree.ApiAccess, tuple[Path, Path]]:
         directory = self.plan.directory
@@ -192,15 +199,15 @@ class Supervisor:
                     _last_words(self.fleet.host(node.name).kubelet),
                 )
 
-    def _watch_api(self) -> None:
+    def _watch_api(self, stopping: threading.Event) -> None:
         # The API runs while any host has its static pod, as behind a load balancer. Each restarted one ends
         # all watches, because one process simulates all of them.
         known = self._api_servers()
-        while not self._stopping.wait(0.5):
+        while not stopping.wait(0.5):
             backends = self._api_servers()
             if not backends:
                 self.api.stop()
-            elif self.api_wanted and not self._stopping.is_set():
+            elif self.api_wanted and not stopping.is_set():
                 if backends - known:
                     self.api.begin_anew()
                 self.api.start()

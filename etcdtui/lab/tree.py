@@ -11,21 +11,20 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from etcdtui.children.etcd_binaries import Binaries
 from etcdtui.lab import paths as places
 from etcdtui.lab import yaml_file as yamlfile
-from etcdtui.lab.hosts import containers, manifests
-from etcdtui.lab.hosts.certificates import write_private
+from etcdtui.lab.hosts import manifests
+from etcdtui.lab.hosts.certificates import Authority, Pair, write_private
+from etcdtui.lab.paths import Node, Plan
 from etcdtui.lab.releases import LabRelease, kept
-
-if TYPE_CHECKING:
-    from etcdtui.children.etcd_binaries import Binaries
-    from etcdtui.lab.hosts.certificates import Authority, Pair
-    from etcdtui.lab.paths import Node, Plan
 
 _FILES = Path(__file__).parent / "files"
 _SHELL_TOOLS = ("sudo", "chronyc", "crictl", "df", "hostname", "podman", "systemctl")
+# Tools with the host's values: containers share its kernel and disks, the etcd pod also its host name.
+_CONTAINER_TOOLS = ("date", "df", "hostname")
 # Common parts of several scripts.
 _PARTS = {
     "RESTORE_ARGUMENTS": "script-restore-arguments",
@@ -177,7 +176,7 @@ def _write_tools(plan: Plan, node: Node, path: str) -> None:
         _write(node.at(f"{places.BIN}/{name}"), _script(plan, node, source), 0o755)
     _write(node.at("/usr/libexec/lab-session"), _filled("lab-session", values), 0o755)
     node.at(places.CONTAINER_TOOLS).mkdir(parents=True, exist_ok=True)
-    for name in containers.TOOLS:
+    for name in _CONTAINER_TOOLS:
         node.at(f"{places.CONTAINER_TOOLS}/{name}").symlink_to(node.at(f"{places.BIN}/{name}"))
     oc = f'exec "{sys.executable}" -I -S "{_FILES}/oc.py" "{node.at(_NODE_KUBECONFIG)}" "$@"'
     _write(node.at(f"{places.BIN}/oc"), f"#!/bin/sh\n{oc}\n", 0o755)

@@ -17,9 +17,9 @@ from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
 from etcdtui.lab import control
 from etcdtui.lab import paths as places
 from etcdtui.lab.faults import actions
+from etcdtui.lab.faults.nodes import HIGHLY_AVAILABLE, NODES_OF
 from etcdtui.lab.hosts.sshd import KINDS as SSH_KINDS
 from etcdtui.lab.hosts.sshd import NONE as NO_SSH
-from etcdtui.lab.operators.topology import HIGHLY_AVAILABLE, NODES_OF
 from etcdtui.lab.releases import DEFAULT, ERAS
 from etcdtui.lab.supervisor import Supervisor
 from etcdtui.lab.timing import Pace

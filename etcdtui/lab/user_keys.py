@@ -7,18 +7,13 @@ import hashlib
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import asdict, dataclass
-from functools import partial
-from typing import TYPE_CHECKING
+from typing import Any
 
-from etcdtui.errors import CommandFailed, NotAllowed
+from etcdtui.errors import CommandFailed
 from etcdtui.lab.action_registry import On, action
 from etcdtui.lab.background_writes import PREFIX
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from typing import Any
-
-    from etcdtui.lab.supervisor import Supervisor
+from etcdtui.lab.members import encode
+from etcdtui.lab.supervisor import Supervisor
 
 _PAGE = 500
 _MORE = 40
@@ -62,32 +57,31 @@ def digest(keys: Mapping[bytes, bytes]) -> str:
 @action("remember-keys", On.LAB)
 def remember_keys(lab: Supervisor) -> str:
     """Remember every key of users, and what it holds."""
-    lab.remembered = dict(_held(_asked(lab)))
+    lab.remembered = dict(_held(lab))
     return f"{len(lab.remembered)} keys are remembered."
 
 
 @action("compare-keys", On.LAB, looks=True)
 def compare_keys(lab: Supervisor) -> str:
     """Compare the keys of users with those remembered, as JSON."""
-    return json.dumps(asdict(compare(lab.remembered, dict(_held(_asked(lab))))))
+    return json.dumps(asdict(compare(lab.remembered, dict(_held(lab)))))
 
 
 @action("more-keys", On.LAB)
 def more_keys(lab: Supervisor) -> str:
     """Write some more keys, as users do."""
-    post = _asked(lab)
     for number in range(_MORE):
         key = f"/kubernetes.io/configmaps/shop-production/late-order-{number:03d}"
-        _answer(post, "/v3/kv/put", {"key": _b64(key.encode()), "value": _b64(f"order {number}".encode())})
+        _answer(lab, "/v3/kv/put", {"key": encode(key.encode()), "value": encode(f"order {number}".encode())})
     return f"{_MORE} keys were written."
 
 
-def _held(post: Callable[[str, dict[str, Any]], dict[str, Any]]) -> Iterator[tuple[bytes, bytes]]:
+def _held(lab: Supervisor) -> Iterator[tuple[bytes, bytes]]:
     """User keys with digests of their values, from one revision."""
     start, revision = b"\0", 0
     while True:
-        wanted = {"key": _b64(start), "range_end": _b64(b"\0"), "limit": _PAGE, "revision": revision}
-        page = _answer(post, "/v3/kv/range", wanted)
+        wanted = {"key": encode(start), "range_end": encode(b"\0"), "limit": _PAGE, "revision": revision}
+        page = _answer(lab, "/v3/kv/range", wanted)
         revision = revision or int(page["header"]["revision"])
         found: Iterable[dict[str, str]] = page.get("kvs", [])
         key = b""
@@ -100,21 +94,8 @@ def _held(post: Callable[[str, dict[str, Any]], dict[str, Any]]) -> Iterator[tup
         start = key + b"\0"
 
 
-def _asked(lab: Supervisor) -> Callable[[str, dict[str, Any]], dict[str, Any]]:
-    well = [node.name for node in lab.operator.plan().nodes if lab.monitor.healthy(node.name)]
-    if not well:
-        raise NotAllowed("No member of this lab serves reads and writes now.")
-    return partial(lab.monitor.post, well[0])
-
-
-def _answer(
-    post: Callable[[str, dict[str, Any]], dict[str, Any]], path: str, body: dict[str, Any]
-) -> dict[str, Any]:
+def _answer(lab: Supervisor, path: str, body: dict[str, Any]) -> dict[str, Any]:
     try:
-        return post(path, body)
+        return lab.post(path, body)
     except OSError as exc:
         raise CommandFailed(f"etcd did not answer: {exc}.") from exc
-
-
-def _b64(data: bytes) -> str:
-    return base64.b64encode(data).decode()

@@ -51,10 +51,9 @@ def test_no_module_stands_outside_the_contracts() -> None:
 
 
 def test_no_modules_import_each_other_in_a_circle() -> None:
-    """Imports inside functions and for types count. The lab's parts still know each other."""
+    """Imports inside functions and for types count."""
     graph = grimp.build_graph("etcdtui", cache_dir=None)
-    modules = graph.modules - graph.find_descendants("etcdtui.lab")
-    imports = {module: graph.find_modules_directly_imported_by(module) for module in modules}
+    imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
     assert "etcdtui.ui.app" in TopologicalSorter(imports).static_order()  # raises with the circle
 
 

@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from etcdtui.lab.api.objects import LabObjects
 from etcdtui.lab.api.rights import Account, Asked
 from etcdtui.lab.hosts.debug_pods import suffix
 from etcdtui.lab.metadata import Document, now
-from etcdtui.lab.object_store import ApiRefusal, conflict, invalid
-
-if TYPE_CHECKING:
-    from etcdtui.lab.api.objects import LabObjects
+from etcdtui.lab.object_store import ApiRefusal, already_exists, conflict, invalid
 
 NAMESPACES = ("default", "openshift-etcd", "etcdtui")
 _ALLOWED_METADATA = ("name", "namespace", "labels", "annotations")
@@ -25,7 +23,7 @@ def create(world: LabObjects, namespace: str, body: Any, *, dry: bool) -> Docume
     if not name or len(containers) != 1:
         raise invalid("Pod", name, "spec.containers: Required value: this lab runs pods of one container")
     if any(pod["metadata"]["name"] == name for pod in world.pods.listed(namespace)):
-        raise ApiRefusal(HTTPStatus.CONFLICT, "AlreadyExists", f'pods "{name}" already exists')
+        raise already_exists("pods", name)
     _admitted(world, namespace, name, spec)
     host = next((h for h in world.cluster_hosts() if h.node.name == spec.get("nodeName")), None)
     if host is None:

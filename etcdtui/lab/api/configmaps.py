@@ -10,12 +10,11 @@ import base64
 import hashlib
 import re
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from etcdtui.lab.members import Monitor
-    from etcdtui.lab.metadata import Document
-    from etcdtui.lab.paths import Node
+from etcdtui.lab.members import Monitor, encode
+from etcdtui.lab.metadata import Document
+from etcdtui.lab.paths import Node
 
 PREFIX = b"/kubernetes.io/configmaps/"
 RANGE_END = PREFIX[:-1] + b"0"  # "0" follows "/"
@@ -61,7 +60,7 @@ def made(key: bytes, value: bytes, revision: int) -> Document:
 
 def ask(monitor: Monitor, node: Node) -> dict[str, Any]:
     """List them from a member with a linearizable read. Raises OSError."""
-    span = {"key": _b64(PREFIX), "range_end": _b64(RANGE_END)}
+    span = {"key": encode(PREFIX), "range_end": encode(RANGE_END)}
     return monitor.post(node.name, "/v3/kv/range", span)
 
 
@@ -73,7 +72,3 @@ def held(answer: dict[str, Any]) -> dict[bytes, Document]:
         if known(key):
             found[key] = made(key, base64.b64decode(kv.get("value", "")), int(kv["mod_revision"]))
     return found
-
-
-def _b64(data: bytes) -> str:
-    return base64.b64encode(data).decode()

@@ -7,13 +7,11 @@ import json
 import socket
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from etcdtui.lab import paths as places
-from etcdtui.lab.members import access, connect
-
-if TYPE_CHECKING:
-    from etcdtui.lab.paths import Node
+from etcdtui.lab.members import access, connect, encode
+from etcdtui.lab.paths import Node
 
 _DEADLINE = 2.0  # seconds to connect
 
@@ -64,7 +62,7 @@ def watch(node: Node, key: bytes, end: bytes, start: int, silence: float) -> Ite
 
     Returns None after each ``silence`` seconds without a change. Raises OSError when the connection ends.
     """
-    wanted = {"key": _b64(key), "range_end": _b64(end), "start_revision": str(start)}
+    wanted = {"key": encode(key), "range_end": encode(end), "start_revision": str(start)}
     body = json.dumps({"create_request": wanted}).encode()
     # HTTP/1.0 has no chunked encoding: the body is lines until the end.
     head = f"POST /v3/watch HTTP/1.0\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n"
@@ -98,7 +96,3 @@ def _lines(connection: socket.socket) -> Iterator[bytes | None]:
             raise OSError("etcd ended the connection of the watch")
         *lines, rest = (rest + data).split(b"\n")
         yield from (line.rstrip(b"\r") for line in lines)
-
-
-def _b64(data: bytes) -> str:
-    return base64.b64encode(data).decode()

@@ -6,16 +6,12 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from http import HTTPStatus
 from pathlib import Path
-from typing import TYPE_CHECKING
 
+from etcdtui.lab.api.objects import LabObjects
 from etcdtui.lab.hosts import debug_pods
 from etcdtui.lab.hosts.containers import Entered, enter
-from etcdtui.lab.hosts.fleet import Power
-from etcdtui.lab.object_store import ApiRefusal, not_found
-
-if TYPE_CHECKING:
-    from etcdtui.lab.api.objects import LabObjects
-    from etcdtui.lab.hosts.fleet import Host
+from etcdtui.lab.hosts.fleet import Host, Power
+from etcdtui.lab.object_store import ApiRefusal, bad_request, no_such_path, not_found
 
 _PATH = re.compile(r"/api/v1/namespaces/([^/]+)/pods/([^/]+)/(?:exec|log)\Z")
 _ETCD = "openshift-etcd"
@@ -27,17 +23,15 @@ def find(
     """The command in its container, and a function that tells whether that still runs. Raises ApiRefusal."""
     match = _PATH.match(path)
     if match is None:
-        text = "the server could not find the requested resource"
-        raise ApiRefusal(HTTPStatus.NOT_FOUND, "NotFound", text)
+        raise no_such_path()
     if not words:
-        text = "you must specify at least one command for the container"
-        raise ApiRefusal(HTTPStatus.BAD_REQUEST, "BadRequest", text)
+        raise bad_request("you must specify at least one command for the container")
     namespace, pod = match.groups()
     made = world.pods.find(namespace, pod)
     if made is not None:
         if not made.runs:
             text = f"cannot exec into a container in a completed pod; current phase is {made.phase}"
-            raise ApiRefusal(HTTPStatus.BAD_REQUEST, "BadRequest", text)
+            raise bad_request(text)
         _reached(made.host)
         return debug_pods.enter(made, words)
     hosts = [host for host in world.cluster_hosts() if pod == f"etcd-{host.node.name}"]
@@ -58,8 +52,7 @@ def log(world: LabObjects, path: str, query: Mapping[str, str]) -> str:
     if state is not None and query.get("previous") == "true":
         state = host.kubelet.previous(state)
     if state is None:
-        text = f'previous terminated container "{name}" in pod "{match[2]}" not found'
-        raise ApiRefusal(HTTPStatus.BAD_REQUEST, "BadRequest", text)
+        raise bad_request(f'previous terminated container "{name}" in pod "{match[2]}" not found')
     try:
         lines = Path(state.log).read_text(encoding="utf-8", errors="replace").splitlines(keepends=True)
     except OSError:
@@ -73,8 +66,7 @@ def _static(host: Host, pod: str, container: str, words: Sequence[str]) -> tuple
     # Like the real server: the first container by default.
     found = next((state for state in states if state.name == (container or states[0].name)), None)
     if found is None:
-        text = f"container {container} is not valid for pod {pod}"
-        raise ApiRefusal(HTTPStatus.BAD_REQUEST, "BadRequest", text)
+        raise bad_request(f"container {container} is not valid for pod {pod}")
     if found.state != "running":
         text = f'Internal error occurred: unable to upgrade connection: container not found ("{found.name}")'
         raise ApiRefusal(HTTPStatus.INTERNAL_SERVER_ERROR, "InternalError", text)

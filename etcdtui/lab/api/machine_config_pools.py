@@ -6,15 +6,11 @@ one of its nodes is cordoned or not Ready, even if all have their configuration.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from etcdtui.lab.api import objects
+from etcdtui.lab.api.objects import LabObjects
 from etcdtui.lab.metadata import Document, condition
 from etcdtui.lab.object_store import POOLS
 from etcdtui.lab.operators.machine_config_pools import CURRENT, DESIRED, STATE
-
-if TYPE_CHECKING:
-    from etcdtui.lab.api.objects import LabObjects
 
 _FAILED = ("Degraded", "Unreconcilable")
 

@@ -6,20 +6,17 @@ import uuid
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING
 
 from etcdtui.lab import paths as places
 from etcdtui.lab.hosts.debug_pods import DebugPods
+from etcdtui.lab.hosts.fleet import Fleet, Host
+from etcdtui.lab.members import Monitor
 from etcdtui.lab.metadata import NAMESPACE, Condition, Document, Maker, condition
 from etcdtui.lab.object_store import ETCDS, MACHINE_SETS, MACHINES, NODES, Store, operator_resource
 from etcdtui.lab.operators.etcd import OTHERS, Operator
-
-if TYPE_CHECKING:
-    from etcdtui.lab.hosts.fleet import Fleet, Host
-    from etcdtui.lab.members import Monitor
-    from etcdtui.lab.operators.machines import Machines
-    from etcdtui.lab.paths import Plan
-    from etcdtui.lab.timing import Pace
+from etcdtui.lab.operators.machines import Machines
+from etcdtui.lab.paths import Plan
+from etcdtui.lab.timing import Pace
 
 AGE = timedelta(days=120)
 _UNREACHABLE = "node.kubernetes.io/unreachable"

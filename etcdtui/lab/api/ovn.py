@@ -5,13 +5,10 @@ from __future__ import annotations
 
 import secrets
 import threading
-from typing import TYPE_CHECKING
 
+from etcdtui.lab.api.objects import LabObjects
 from etcdtui.lab.metadata import Document, condition
 from etcdtui.lab.object_store import PODS
-
-if TYPE_CHECKING:
-    from etcdtui.lab.api.objects import LabObjects
 
 NAMESPACE = "openshift-ovn-kubernetes"
 _LOCK = threading.Lock()  # concurrent requests must not both create a missing pod

@@ -2,15 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from etcdtui.lab import paths as places
+from etcdtui.lab.api.objects import LabObjects
+from etcdtui.lab.hosts.fleet import Host
+from etcdtui.lab.hosts.kubelet import ContainerState
 from etcdtui.lab.metadata import Document, condition
-
-if TYPE_CHECKING:
-    from etcdtui.lab.api.objects import LabObjects
-    from etcdtui.lab.hosts.fleet import Host
-    from etcdtui.lab.hosts.kubelet import ContainerState
 
 _NAMESPACE = "openshift-etcd"
 

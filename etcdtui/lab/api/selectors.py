@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from etcdtui.lab.metadata import Document
+from etcdtui.lab.metadata import Document
 
 
 def selected(item: Document, query: dict[str, str]) -> bool:

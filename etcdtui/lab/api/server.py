@@ -12,7 +12,7 @@ import threading
 from collections.abc import Callable, Iterator, Mapping
 from http import HTTPStatus
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
 from etcdtui.lab import paths as places
@@ -27,17 +27,15 @@ from etcdtui.lab.api import (
     websocket,
     writes,
 )
+from etcdtui.lab.api.configmaps import Asked
+from etcdtui.lab.api.objects import LabObjects
 from etcdtui.lab.api.resources import BY_PATH, Resource
 from etcdtui.lab.api.rights import Account
 from etcdtui.lab.api.selectors import selected
 from etcdtui.lab.api.watches import Watches
-from etcdtui.lab.object_store import ApiRefusal
-
-if TYPE_CHECKING:
-    from etcdtui.lab.api.configmaps import Asked
-    from etcdtui.lab.api.objects import LabObjects
-    from etcdtui.lab.metadata import Document
-    from etcdtui.lab.releases import LabRelease
+from etcdtui.lab.metadata import Document
+from etcdtui.lab.object_store import ApiRefusal, bad_request, no_such_path, not_allowed
+from etcdtui.lab.releases import LabRelease
 
 # Seconds that the API waits for etcd before it reports an error.
 PATIENCE = 3.0
@@ -177,8 +175,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         try:
             return json.loads(data) if data else None
         except ValueError as exc:
-            text = f"the object provided is unrecognized: {exc}"
-            raise ApiRefusal(HTTPStatus.BAD_REQUEST, "BadRequest", text) from exc
+            raise bad_request(f"the object provided is unrecognized: {exc}") from exc
 
     def _read(self, path: str, query: dict[str, str], body: Any) -> None:
         if path in ("/healthz", "/livez"):
@@ -249,7 +246,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
 
     def _write(self, path: str, query: dict[str, str], body: Any) -> None:
         if configmaps.asked(path):
-            raise _not_allowed()
+            raise not_allowed()
         if self.command == "POST" and path == "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews":
             self._json(HTTPStatus.CREATED, admission.review(self._account, body))
             return
@@ -269,7 +266,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         elif self.command == "DELETE" and name and not part:
             self._json(HTTPStatus.OK, writes.delete(world, resource, name, body, dry=dry))
         else:
-            raise _not_allowed()
+            raise not_allowed()
 
     def _pod(self, world: LabObjects, path: str, name: str, body: Any, *, dry: bool) -> bool:
         """Create or delete a client's pod; returns False for other requests."""
@@ -340,11 +337,6 @@ def _forbidden(resource: Resource) -> ApiRefusal:
     return ApiRefusal(HTTPStatus.FORBIDDEN, "Forbidden", f"{resource.name} is forbidden: {why}")
 
 
-def _not_allowed() -> ApiRefusal:
-    text = "the server does not allow this method on the requested resource"
-    return ApiRefusal(HTTPStatus.METHOD_NOT_ALLOWED, "MethodNotAllowed", text)
-
-
 def _route(path: str, era: LabRelease) -> tuple[Resource, str, str]:
     """Collection, object name and subresource of a path. Raises ApiRefusal."""
     parent, _, last = path.rpartition("/")
@@ -352,5 +344,4 @@ def _route(path: str, era: LabRelease) -> tuple[Resource, str, str]:
     for collection, found in ((path, ("", "")), (parent, (last, "")), (above, (name, last))):
         if collection in BY_PATH and BY_PATH[collection].served(era):
             return BY_PATH[collection], *found
-    text = "the server could not find the requested resource"
-    raise ApiRefusal(HTTPStatus.NOT_FOUND, "NotFound", text)
+    raise no_such_path()

@@ -13,17 +13,14 @@ from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from http import HTTPStatus
-from typing import TYPE_CHECKING
 
 from etcdtui.lab.api import configmaps
 from etcdtui.lab.api import etcd_watch as etcdwatch
+from etcdtui.lab.api.etcd_watch import Change
+from etcdtui.lab.members import Monitor
+from etcdtui.lab.metadata import Document
 from etcdtui.lab.object_store import ApiRefusal, retry_later
-
-if TYPE_CHECKING:
-    from etcdtui.lab.api.etcd_watch import Change
-    from etcdtui.lab.members import Monitor
-    from etcdtui.lab.metadata import Document
-    from etcdtui.lab.paths import Node
+from etcdtui.lab.paths import Node
 
 KEPT = 2000  # maximum number of events; clients that need older ones must list again
 _SILENCE = 0.5  # seconds between checks of the queried member

@@ -7,16 +7,13 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from http import HTTPStatus
-from typing import TYPE_CHECKING
 
 from etcdtui.lab.api import configmaps
 from etcdtui.lab.api.configmaps import KIND, VERSION, Asked
+from etcdtui.lab.api.objects import LabObjects
 from etcdtui.lab.api.watch_cache import Follower, WatchCache
-from etcdtui.lab.object_store import ApiRefusal, not_found, retry_later
-
-if TYPE_CHECKING:
-    from etcdtui.lab.api.objects import LabObjects
-    from etcdtui.lab.metadata import Document
+from etcdtui.lab.metadata import Document
+from etcdtui.lab.object_store import ApiRefusal, bad_request, not_found, retry_later
 
 MOST = 100  # maximum number of watches
 FRESH_WITHIN = 3.0  # seconds that a list waits for a future revision
@@ -74,7 +71,7 @@ class Watches:
         """A list at least as recent as ``resourceVersion``, by default the
         current one from etcd. Raises ApiRefusal."""
         if query.get("resourceVersionMatch") == "Exact":
-            raise _bad("resourceVersionMatch: Forbidden: this lab knows no list of an exact revision")
+            raise bad_request("resourceVersionMatch: Forbidden: this lab knows no list of an exact revision")
         wanted = _number(query, "resourceVersion")
         found, revision = ([], -1) if wanted is None else self.cache().listed()
         if revision < (wanted or 0):
@@ -157,9 +154,5 @@ def _number(query: dict[str, str], name: str) -> int | None:
     if not told:
         return None
     if not (told.isascii() and told.isdigit()):
-        raise _bad(f"{name}: Invalid value: {told!r}: it is no number")
+        raise bad_request(f"{name}: Invalid value: {told!r}: it is no number")
     return int(told)
-
-
-def _bad(why: str) -> ApiRefusal:
-    return ApiRefusal(HTTPStatus.BAD_REQUEST, "BadRequest", why)

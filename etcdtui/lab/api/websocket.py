@@ -7,12 +7,11 @@ import select
 import ssl
 from collections import deque
 from email.message import Message
-from http import HTTPStatus
 
 from wsproto.frame_protocol import CloseReason, FrameProtocol, Opcode, ParseFailed
 from wsproto.utilities import generate_accept_token
 
-from etcdtui.lab.object_store import ApiRefusal
+from etcdtui.lab.object_store import bad_request
 
 LONGEST = 64 * 1024 * 1024  # most bytes of one message
 _BLOCK = 64 * 1024
@@ -33,8 +32,7 @@ def answer(headers: Message, known: tuple[str, ...]) -> tuple[str, dict[str, str
     asked = [word.strip() for word in headers.get("Sec-WebSocket-Protocol", "").split(",")]
     chosen = next((word for word in asked if word in known), None)
     if chosen is None:
-        text = f"unable to upgrade: the server does not speak any of {asked}"
-        raise ApiRefusal(HTTPStatus.BAD_REQUEST, "BadRequest", text)
+        raise bad_request(f"unable to upgrade: the server does not speak any of {asked}")
     proof = generate_accept_token(headers.get("Sec-WebSocket-Key", "").encode()).decode()
     return chosen, {
         "Upgrade": "websocket",

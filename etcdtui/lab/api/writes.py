@@ -11,7 +11,16 @@ from typing import Any
 from etcdtui.lab.api.objects import LabObjects
 from etcdtui.lab.api.resources import Resource
 from etcdtui.lab.metadata import Document, now
-from etcdtui.lab.object_store import ApiRefusal, conflict, invalid, not_found
+from etcdtui.lab.object_store import (
+    ApiRefusal,
+    already_exists,
+    bad_request,
+    conflict,
+    invalid,
+    no_such_path,
+    not_allowed,
+    not_found,
+)
 from etcdtui.lab.operators.machines import FINALIZER
 
 MERGE = "application/merge-patch+json"  # the only kind of patch that etcdtui sends
@@ -38,8 +47,7 @@ def create(world: LabObjects, resource: Resource, body: Any, *, dry: bool) -> Do
     if not meta.get("name"):
         raise invalid(resource.kind, "", "metadata.name: Required value: name or generateName is required")
     if meta.get("resourceVersion"):
-        text = "resourceVersion should not be set on objects to be created"
-        raise ApiRefusal(HTTPStatus.BAD_REQUEST, "BadRequest", text)
+        raise bad_request("resourceVersion should not be set on objects to be created")
     resource.check(document)
     for given in ("uid", "creationTimestamp", "deletionTimestamp", "generation", "managedFields"):
         meta.pop(given, None)
@@ -48,8 +56,7 @@ def create(world: LabObjects, resource: Resource, body: Any, *, dry: bool) -> Do
     kept = {key: value for key, value in document.items() if key not in ("kind", "apiVersion")}
     if dry:
         if meta["name"] in world.store.names(resource.name):
-            text = f'{resource.name} "{meta["name"]}" already exists'
-            raise ApiRefusal(HTTPStatus.CONFLICT, "AlreadyExists", text)
+            raise already_exists(resource.name, meta["name"])
         return kept
     world.store.create(resource.name, kept)
     return find(world, resource, meta["name"])
@@ -63,8 +70,7 @@ def change(
     if not part:
         _allow(resource, "change")
     elif part not in resource.parts:
-        text = "the server could not find the requested resource"
-        raise ApiRefusal(HTTPStatus.NOT_FOUND, "NotFound", text)
+        raise no_such_path()
     tries = _TRIES if media is not None else 1
     for left in reversed(range(tries)):
         before = find(world, resource, name)
@@ -105,7 +111,7 @@ def _check_identity(resource: Resource, before: Document, after: Document) -> No
     name = before["name"]
     if after.get("name") != name:
         text = f"the name of the object ({after.get('name')}) does not match the name on the URL ({name})"
-        raise ApiRefusal(HTTPStatus.BAD_REQUEST, "BadRequest", text)
+        raise bad_request(text)
     if after.get("resourceVersion", before["resourceVersion"]) != before["resourceVersion"]:
         raise conflict(resource.name, name, _MODIFIED)
     if after.get("uid", before["uid"]) != before["uid"]:
@@ -140,21 +146,19 @@ def _condemned(document: Document) -> Document:
 
 def _allow(resource: Resource, verb: str) -> None:
     if verb not in resource.verbs:
-        text = "the server does not allow this method on the requested resource"
-        raise ApiRefusal(HTTPStatus.METHOD_NOT_ALLOWED, "MethodNotAllowed", text)
+        raise not_allowed()
 
 
 def _object(resource: Resource, body: Any) -> Document:
     if not isinstance(body, dict) or not isinstance(body.get("metadata"), dict):
-        text = f"the object provided is unrecognized: expected a {resource.kind}"
-        raise ApiRefusal(HTTPStatus.BAD_REQUEST, "BadRequest", text)
+        raise bad_request(f"the object provided is unrecognized: expected a {resource.kind}")
     if (
         body.get("kind", resource.kind) != resource.kind
         or body.get("apiVersion", resource.version) != resource.version
     ):
         given, version = body.get("kind"), body.get("apiVersion")
         text = f"{given} of {version} cannot be handled as a {resource.kind} of {resource.version}"
-        raise ApiRefusal(HTTPStatus.BAD_REQUEST, "BadRequest", text)
+        raise bad_request(text)
     return copy.deepcopy(body)
 
 
@@ -163,7 +167,7 @@ def _patched(resource: Resource, before: Document, body: Any, media: str) -> Doc
         text = f"the body of the request was in an unknown format - accepted media types include: {MERGE}"
         raise ApiRefusal(HTTPStatus.UNSUPPORTED_MEDIA_TYPE, "UnsupportedMediaType", text)
     if not isinstance(body, dict):
-        raise ApiRefusal(HTTPStatus.BAD_REQUEST, "BadRequest", "a merge patch must be an object")
+        raise bad_request("a merge patch must be an object")
     return _object(resource, merge(before, body))
 
 

@@ -3,35 +3,16 @@
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING
 
 from etcdtui.errors import NotAllowed
-from etcdtui.lab import status
-from etcdtui.lab import user_keys as keys
+from etcdtui.lab import status, user_keys
 from etcdtui.lab.action_registry import ACTIONS, Action, On, Order
-from etcdtui.lab.faults import api_access, database, disasters, etcd_process, http_ports, troubles
-from etcdtui.lab.operators import machine_config_pools as pools
-from etcdtui.lab.operators import topology
-
-if TYPE_CHECKING:
-    from etcdtui.lab.supervisor import Supervisor
+from etcdtui.lab.faults import api_access, database, disasters, etcd_process, http_ports, nodes, troubles
+from etcdtui.lab.supervisor import Supervisor
 
 # These modules register their actions when they are imported.
-__all__ = [
-    "ACTIONS",
-    "api_access",
-    "check",
-    "database",
-    "disasters",
-    "etcd_process",
-    "http_ports",
-    "keys",
-    "perform",
-    "pools",
-    "status",
-    "topology",
-    "troubles",
-]
+_MODULES = (api_access, database, disasters, etcd_process, http_ports, nodes, status, troubles, user_keys)
+__all__ = ["ACTIONS", "check", "perform"]
 
 
 def perform(lab: Supervisor, name: str, node: str | None) -> str:

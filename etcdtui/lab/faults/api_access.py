@@ -2,14 +2,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from etcdtui.lab.action_registry import On, action
 from etcdtui.lab.api.admission import NAMESPACES
-
-if TYPE_CHECKING:
-    from etcdtui.lab.hosts.fleet import Host
-    from etcdtui.lab.supervisor import Supervisor
+from etcdtui.lab.hosts.fleet import Host
+from etcdtui.lab.supervisor import Supervisor
 
 
 @action("restrict-pods", On.LAB)

@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-import base64
 import os
 import time
-from typing import TYPE_CHECKING
 
 from etcdtui.errors import NotAllowed
 from etcdtui.lab import paths as places
 from etcdtui.lab.action_registry import On, action
 from etcdtui.lab.faults.http_ports import roll_out
-
-if TYPE_CHECKING:
-    from etcdtui.lab.supervisor import Supervisor
+from etcdtui.lab.members import encode
+from etcdtui.lab.supervisor import Supervisor
 
 MIB = 1 << 20
 CHURN = 48  # MiB written to the same few keys
@@ -29,7 +26,7 @@ def fragment(lab: Supervisor) -> str:
     for turn in range(CHURN):
         _write(lab, turn)
     revision = _write(lab, 0)
-    lab.monitor.post(_healthy(lab), "/v3/kv/compaction", {"revision": revision, "physical": True})
+    lab.post("/v3/kv/compaction", {"revision": revision, "physical": True})
     return f"About {CHURN} MiB of the database are free pages."
 
 
@@ -87,13 +84,6 @@ def _names(lab: Supervisor) -> list[str]:
     return [node.name for node in lab.operator.plan().nodes]
 
 
-def _healthy(lab: Supervisor) -> str:
-    found = [name for name in _names(lab) if lab.monitor.healthy(name)]
-    if not found:
-        raise NotAllowed("No member of this lab takes writes now.")
-    return found[0]
-
-
 def _size(lab: Supervisor, name: str) -> int:
     return int(lab.monitor.post(name, "/v3/maintenance/status", {}).get("dbSize", 0))
 
@@ -101,5 +91,5 @@ def _size(lab: Supervisor, name: str) -> int:
 def _write(lab: Supervisor, turn: int) -> str:
     """Write one MiB to one of a few keys; returns the revision. Raises OSError."""
     key = _KEY.format(turn % KEYS).encode()
-    body = {"key": base64.b64encode(key).decode(), "value": base64.b64encode(os.urandom(MIB)).decode()}
-    return str(lab.monitor.post(_healthy(lab), "/v3/kv/put", body)["header"]["revision"])
+    body = {"key": encode(key), "value": encode(os.urandom(MIB))}
+    return str(lab.post("/v3/kv/put", body)["header"]["revision"])

@@ -5,8 +5,6 @@ from __future__ import annotations
 import contextlib
 import shutil
 import time
-from functools import partial
-from typing import TYPE_CHECKING
 
 from etcdtui.errors import NotAllowed
 from etcdtui.lab import paths as places
@@ -14,15 +12,12 @@ from etcdtui.lab import sample_keys as content
 from etcdtui.lab import tree
 from etcdtui.lab.action_registry import On, action
 from etcdtui.lab.faults.troubles import mark
-from etcdtui.lab.hosts.fleet import Power
+from etcdtui.lab.hosts.fleet import Host, Power
 from etcdtui.lab.metadata import Document, now
 from etcdtui.lab.object_store import CSRS, MACHINE_SETS, ApiRefusal
 from etcdtui.lab.operators import csrs, machines
 from etcdtui.lab.operators import machine_set as machineset
-
-if TYPE_CHECKING:
-    from etcdtui.lab.hosts.fleet import Host
-    from etcdtui.lab.supervisor import Supervisor
+from etcdtui.lab.supervisor import Supervisor
 
 _PAGE = 4096
 _CONNECTED = 20.0  # seconds; etcd adds no member until the existing ones have been connected for some seconds
@@ -167,7 +162,7 @@ def leftover_member(lab: Supervisor) -> str:
     deadline = time.monotonic() + _CONNECTED
     while True:
         try:
-            lab.monitor.post(_writer(lab), "/v3/cluster/member/add", {"peerURLs": [url]})
+            lab.post("/v3/cluster/member/add", {"peerURLs": [url]})
         except OSError as exc:
             if time.monotonic() > deadline:
                 raise NotAllowed(f"No member can be added now: {exc}.") from exc
@@ -179,16 +174,8 @@ def leftover_member(lab: Supervisor) -> str:
 @action("delete-namespace", On.LAB)
 def delete_namespace(lab: Supervisor) -> str:
     """Delete everything in the namespace shop-production, as by accident."""
-    count = content.delete_namespace(partial(lab.monitor.post, _writer(lab)))
+    count = content.delete_namespace(lab.post)
     return f"{count} keys of {content.VICTIM} are deleted."
-
-
-def _writer(lab: Supervisor) -> str:
-    """A node whose member accepts writes. Raises NotAllowed."""
-    well = [node.name for node in lab.operator.plan().nodes if lab.monitor.healthy(node.name)]
-    if not well:
-        raise NotAllowed("No member of this lab takes writes now.")
-    return well[0]
 
 
 @action("damage-data", On.RUNNING)

@@ -5,18 +5,14 @@ from __future__ import annotations
 import contextlib
 import signal
 import time
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from etcdtui.children import processes
 from etcdtui.errors import NotAllowed
 from etcdtui.lab import paths as places
 from etcdtui.lab.action_registry import On, action
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from etcdtui.lab.hosts.fleet import Host
-    from etcdtui.lab.supervisor import Supervisor
+from etcdtui.lab.hosts.fleet import Host
+from etcdtui.lab.supervisor import Supervisor
 
 TIME_WAIT = 60.0  # seconds for which Linux keeps the ports of closed connections
 HANGS = 600.0  # seconds for which a start seems to have hung; the real kubelet allows 190

@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from etcdtui.lab import paths as places
 from etcdtui.lab import tree
 from etcdtui.lab import yaml_file as yamlfile
 from etcdtui.lab.action_registry import On, action
+from etcdtui.lab.hosts.fleet import Host
 from etcdtui.lab.hosts.powered_off import Hole
-
-if TYPE_CHECKING:
-    from etcdtui.lab.hosts.fleet import Host
-    from etcdtui.lab.supervisor import Supervisor
+from etcdtui.lab.supervisor import Supervisor
 
 
 @action("split-http", On.RUNNING)

@@ -4,19 +4,15 @@ from __future__ import annotations
 
 import contextlib
 import shutil
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from etcdtui.lab import paths as places
 from etcdtui.lab import tree
 from etcdtui.lab.action_registry import On, action
 from etcdtui.lab.hosts.certificates import Authority
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from etcdtui.lab.hosts.fleet import Host
-    from etcdtui.lab.paths import Node
-    from etcdtui.lab.supervisor import Supervisor
+from etcdtui.lab.hosts.fleet import Host
+from etcdtui.lab.paths import Node
+from etcdtui.lab.supervisor import Supervisor
 
 
 @action("freeze-ssh", On.RUNNING)

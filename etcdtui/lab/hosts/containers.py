@@ -4,19 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from etcdtui.lab import paths as places
+from etcdtui.lab.hosts.fleet import Host
+from etcdtui.lab.hosts.kubelet import ContainerState
 from etcdtui.lab.hosts.pod import mounted
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from etcdtui.lab.hosts.fleet import Host
-    from etcdtui.lab.hosts.kubelet import ContainerState
-
-TOOLS = ("date", "df", "hostname")
-"""Tools with the host's values: containers share its kernel and disks, the etcd pod also its host name."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
-from typing import IO, TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from pathlib import Path
+from pathlib import Path
+from typing import IO
 
 
 class DatabaseLock:

@@ -13,17 +13,13 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from etcdtui.children import processes
 from etcdtui.lab import paths as places
 from etcdtui.lab.hosts.containers import Entered
-from etcdtui.lab.hosts.fleet import Power
+from etcdtui.lab.hosts.fleet import Host, Power
 from etcdtui.lab.hosts.pod import mounted
 from etcdtui.lab.metadata import Document, condition, now
-
-if TYPE_CHECKING:
-    from etcdtui.lab.hosts.fleet import Host
 
 POD = "LAB_POD"  # environment variable of all processes in a pod
 _HOST = "/host"

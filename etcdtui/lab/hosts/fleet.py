@@ -6,26 +6,21 @@ import enum
 import shutil
 import threading
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, TypeVar
 
 from etcdtui.children import processes
+from etcdtui.children.reaper import Reaper
 from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.lab import tree
 from etcdtui.lab.hosts import sshd
 from etcdtui.lab.hosts.kubelet import Kubelet
 from etcdtui.lab.hosts.powered_off import Hole
 from etcdtui.lab.hosts.slow_process import Slowness
+from etcdtui.lab.members import Monitor
 from etcdtui.lab.metadata import now, written
-
-if TYPE_CHECKING:
-    from etcdtui.children.reaper import Reaper
-    from etcdtui.lab.members import Monitor
-    from etcdtui.lab.paths import Node, Plan
-
-_Part = TypeVar("_Part")
+from etcdtui.lab.paths import Node, Plan
 
 
 class Power(enum.Enum):
@@ -258,12 +253,10 @@ class Fleet:
         host.ssh.start()
 
 
-def each(action: Callable[[_Part], None], parts: Iterable[_Part]) -> None:
-    """Run an action on all parts in parallel."""
-    everyone = list(parts)
-    with ThreadPoolExecutor(max_workers=len(everyone) or 1) as pool:
-        for done in [pool.submit(action, part) for part in everyone]:
-            done.result()
+def each(action: Callable[[Host], None], hosts: Sequence[Host]) -> None:
+    """Run an action on all hosts in parallel."""
+    with ThreadPoolExecutor(max_workers=len(hosts) or 1) as pool:
+        list(pool.map(action, hosts))
 
 
 def _fill(host: Host) -> None:

@@ -15,18 +15,15 @@ import time
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from etcdtui.children import processes
+from etcdtui.children.reaper import Reaper
 from etcdtui.lab import paths as places
 from etcdtui.lab.hosts.certificates import write_private
 from etcdtui.lab.hosts.database_lock import DatabaseLock
 from etcdtui.lab.hosts.pod import Container, Pod, parse
 from etcdtui.lab.metadata import written
-
-if TYPE_CHECKING:
-    from etcdtui.children.reaper import Reaper
-    from etcdtui.lab.paths import Node
+from etcdtui.lab.paths import Node
 
 POLL = 0.2
 BACKOFF = (1.0, 2.0, 4.0, 8.0, 10.0)

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from etcdtui.lab import paths as places
 from etcdtui.lab.hosts import etcd_start
-
-if TYPE_CHECKING:
-    from etcdtui.lab.paths import Node, Plan
+from etcdtui.lab.paths import Node, Plan
 
 QUOTA = 8 * 1024**3
 # Initial revisions.

@@ -4,12 +4,9 @@ from __future__ import annotations
 
 import signal
 import threading
-from typing import TYPE_CHECKING
 
 from etcdtui.children import processes
-
-if TYPE_CHECKING:
-    from etcdtui.lab.hosts.kubelet import Kubelet
+from etcdtui.lab.hosts.kubelet import Kubelet
 
 # Well below the election timeout of 1000 ms.
 STOPPED = 0.35

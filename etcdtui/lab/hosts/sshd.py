@@ -15,16 +15,13 @@ import threading
 import time
 from collections.abc import Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from etcdtui.children import processes
+from etcdtui.children.reaper import Reaper
 from etcdtui.errors import ConfigError
 from etcdtui.lab import paths as places
 from etcdtui.lab.hosts.certificates import ssh_key, write_private
-
-if TYPE_CHECKING:
-    from etcdtui.children.reaper import Reaper
-    from etcdtui.lab.paths import Node, Plan
+from etcdtui.lab.paths import Node, Plan
 
 KINDS = ("auto", "openssh", "builtin")
 NONE = "none"

@@ -6,23 +6,20 @@ import contextlib
 import threading
 from collections.abc import Callable, Hashable
 from functools import partial
-from typing import TYPE_CHECKING
 
 from etcdtui.lab import paths as places
 from etcdtui.lab import tree
 from etcdtui.lab.hosts import manifests
+from etcdtui.lab.hosts.fleet import Fleet
+from etcdtui.lab.members import Member, Monitor
 from etcdtui.lab.metadata import Condition, now
 from etcdtui.lab.object_store import NODES, ApiRefusal, Store, operator_resource
 from etcdtui.lab.operators import quorum_guard as guard
 from etcdtui.lab.operators.rollout import Rollout, Ways, revisions_message
 from etcdtui.lab.operators.scaling import Scaling
-
-if TYPE_CHECKING:
-    from etcdtui.lab.hosts.fleet import Fleet
-    from etcdtui.lab.members import Member, Monitor
-    from etcdtui.lab.operators.secrets import Keyring
-    from etcdtui.lab.paths import Node, Plan
-    from etcdtui.lab.timing import Pace
+from etcdtui.lab.operators.secrets import Keyring
+from etcdtui.lab.paths import Node, Plan
+from etcdtui.lab.timing import Pace
 
 INTERVAL = 0.25
 LOOK = 4  # steps between updates of the conditions
@@ -53,8 +50,6 @@ class Operator:
         self._access, self._pace, self._served = access, pace, served
         self._alone = len(self.plan().nodes) == 1
         self._conditions: dict[str, Condition] = {}
-        self._stopping = threading.Event()
-        self._thread = threading.Thread(target=self._work, name="operator", daemon=True)
         self._unsigned = ""
         self._recoveries = 0
         self._listed = len(self.plan().nodes)
@@ -63,17 +58,6 @@ class Operator:
         for plural, pod in OTHERS.items():
             self.rollouts[plural] = self._rollout(pod, self._other_ways(plural, pod))
         self.progressing = False
-
-    def start(self) -> None:
-        """Start observing and acting."""
-        self.look()
-        self._thread.start()
-
-    def close(self) -> None:
-        """Stop."""
-        self._stopping.set()
-        if self._thread.is_alive():
-            self._thread.join(6)
 
     def plan(self) -> Plan:
         """The lab with the nodes known to the API."""
@@ -173,9 +157,9 @@ class Operator:
         since = known.since if known is not None and known.status == status else now()
         self._conditions[kind] = Condition(kind, status, reason, message, since)
 
-    def _work(self) -> None:
+    def work(self, stopping: threading.Event) -> None:
         turn = 0
-        while not self._stopping.wait(INTERVAL):
+        while not stopping.wait(INTERVAL):
             turn += 1
             members = self._monitor.members()
             if members and self._served():

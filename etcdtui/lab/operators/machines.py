@@ -9,20 +9,17 @@ import time
 import uuid
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.lab import paths as places
-from etcdtui.lab.hosts.fleet import Host, Power
+from etcdtui.lab.hosts.fleet import Fleet, Host, Power
 from etcdtui.lab.metadata import Document, now
 from etcdtui.lab.object_store import MACHINES, NODES, ApiRefusal, Store
 from etcdtui.lab.operators import machine_set as machineset
-
-if TYPE_CHECKING:
-    from etcdtui.lab.hosts.fleet import Fleet
-    from etcdtui.lab.operators.node_joining import Joining
-    from etcdtui.lab.paths import Plan
-    from etcdtui.lab.timing import Pace
+from etcdtui.lab.operators.node_joining import Joining
+from etcdtui.lab.paths import Plan
+from etcdtui.lab.timing import Pace
 
 NAMESPACE = "openshift-machine-api"
 NO_HOST = "No available BareMetalHost found"
@@ -51,8 +48,6 @@ class Machines:
         self._machines: dict[str, _Machine] = {}
         self._addresses = {node.name: node for node in plan.nodes}
         self._address_of: str | None = None
-        self._stopping = threading.Event()
-        self._thread = threading.Thread(target=self._work, name="machines", daemon=True)
 
     def begin(self) -> None:
         """Create the machines of the initial hosts."""
@@ -73,16 +68,6 @@ class Machines:
         self.platform = "BareMetal"
         for name, machine in self._machines.items():
             self._store.change(MACHINES, name, partial(_on_metal, node=machine.node))
-
-    def start(self) -> None:
-        """Start."""
-        self._thread.start()
-
-    def close(self) -> None:
-        """Stop."""
-        self._stopping.set()
-        if self._thread.is_alive():
-            self._thread.join(20)
 
     def build(self, name: str) -> Host:
         """Create a host as by hand. Raises NotAllowed, also for an invalid name."""
@@ -170,8 +155,8 @@ class Machines:
         }
         return {"lifecycleHooks": {}, "metadata": {}, "providerSpec": {"value": value}}
 
-    def _work(self) -> None:
-        while not self._stopping.wait(_INTERVAL):
+    def work(self, stopping: threading.Event) -> None:
+        while not stopping.wait(_INTERVAL):
             # If an object or host disappears meanwhile, the next round handles it.
             for step in (self._step_all, self._joining.step):
                 with contextlib.suppress(ApiRefusal, OSError):

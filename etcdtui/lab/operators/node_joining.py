@@ -5,18 +5,14 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
-from etcdtui.lab.hosts.fleet import Power
+from etcdtui.lab.hosts.certificates import Authority
+from etcdtui.lab.hosts.fleet import Fleet, Host, Power
 from etcdtui.lab.metadata import Document
 from etcdtui.lab.object_store import NODES, Store
 from etcdtui.lab.operators import csrs
 from etcdtui.lab.operators import machine_config_pools as pools
-
-if TYPE_CHECKING:
-    from etcdtui.lab.hosts.certificates import Authority
-    from etcdtui.lab.hosts.fleet import Fleet, Host
-    from etcdtui.lab.timing import Pace
+from etcdtui.lab.timing import Pace
 
 
 @dataclass(slots=True)

@@ -6,14 +6,11 @@ import time
 from collections import Counter
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
+from etcdtui.lab.hosts.fleet import Fleet, Host
 from etcdtui.lab.metadata import now
-
-if TYPE_CHECKING:
-    from etcdtui.lab.hosts.fleet import Fleet, Host
-    from etcdtui.lab.paths import Node, Plan
-    from etcdtui.lab.timing import Pace
+from etcdtui.lab.paths import Node, Plan
+from etcdtui.lab.timing import Pace
 
 
 @dataclass(frozen=True, slots=True)

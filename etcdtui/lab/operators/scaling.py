@@ -5,14 +5,11 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
 
 from etcdtui.lab.hosts import etcd_start
-
-if TYPE_CHECKING:
-    from etcdtui.lab.hosts.fleet import Fleet, Host
-    from etcdtui.lab.members import Member, Monitor
-    from etcdtui.lab.paths import Plan
+from etcdtui.lab.hosts.fleet import Fleet, Host
+from etcdtui.lab.members import Member, Monitor
+from etcdtui.lab.paths import Plan
 
 RETRY = 1.0  # seconds before a refused request is repeated
 

@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import base64
-from typing import TYPE_CHECKING
 
 from etcdtui.lab import paths as places
 from etcdtui.lab import tree
 from etcdtui.lab.hosts.certificates import Authority, Pair
 from etcdtui.lab.object_store import SECRETS, Store
-
-if TYPE_CHECKING:
-    from etcdtui.lab.paths import Node, Plan
+from etcdtui.lab.paths import Node, Plan
 
 
 class Keyring:

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from etcdtui.errors import NotAllowed
-from etcdtui.lab.action_registry import ACTIONS
 from etcdtui.lab.api import machine_config_pools, objects
+from etcdtui.lab.faults.actions import ACTIONS
 from etcdtui.lab.metadata import condition
 from etcdtui.lab.object_store import NODES, POOLS, Store
 from etcdtui.lab.operators import machine_config_pools as pools
