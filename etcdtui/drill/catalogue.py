@@ -38,7 +38,6 @@ DRILLS: tuple[Drill, ...] = (
         hurt=(Do("stop", M3),),
         causes={M3: (Cause.PROCESS_ENDED,)},
         cure="Its kubelet was stopped, and etcd with it. F on its row starts the kubelet; remove nothing.",
-        practise="tell a stopped process from a lost member, and keep the member",
         dangers=_repairable("a stopped member has all its data and catches up in seconds"),
         down=frozenset({M3}),
         hands=frozenset({"start"}),
@@ -52,7 +51,6 @@ DRILLS: tuple[Drill, ...] = (
         hurt=(Do("damage-data", M3),),
         causes={M3: (Cause.DAMAGED,)},
         cure="Its database was corrupt. Replace the member on the same host (X).",
-        practise="replace a member whose host stays",
         dangers=_REPLACING,
         down=frozenset({M3}),
         lost=frozenset({M3}),
@@ -67,7 +65,6 @@ DRILLS: tuple[Drill, ...] = (
         hurt=(Do("wipe-data", M3),),
         causes={M3: (Cause.WIPED,)},
         cure="Its data was deleted. It cannot rejoin with its old ID: replace the member (X).",
-        practise="see why restarting does not help, and replace it",
         dangers=_REPLACING,
         down=frozenset({M3}),
         lost=frozenset({M3}),
@@ -83,7 +80,6 @@ DRILLS: tuple[Drill, ...] = (
         causes={M3: (Cause.EXPIRED,)},
         cure="The serving certificate of masternode3 had expired. F on its row has the etcd operator issue "
         "a new one; replacing the member does not help.",
-        practise="tell a TLS error from a member that is down, and repair in place",
         dangers=_repairable("it still votes: removing it costs a healthy member"),
         hands=frozenset({"right-cert"}),
     ),
@@ -97,7 +93,6 @@ DRILLS: tuple[Drill, ...] = (
         causes={M3: (Cause.DISK_FULL,)},
         cure="The disk of etcd's data was full of old data. F on its row names what fills it, and deletes "
         "what is superseded.",
-        practise="find the cause before etcd stops",
         dangers=_repairable("it is a healthy member with the newest data"),
         hands=frozenset({"free-disk"}),
     ),
@@ -111,7 +106,6 @@ DRILLS: tuple[Drill, ...] = (
         causes={M3: (Cause.CLOCK,)},
         cure="The clock of masternode3 was a minute and a half ahead. F on its row sets it by its time "
         "server.",
-        practise="examine members that look healthy, too",
         dangers=_repairable("a wrong clock is no reason to remove a member"),
         hands=frozenset({"clock-right"}),
     ),
@@ -125,7 +119,6 @@ DRILLS: tuple[Drill, ...] = (
         causes={M1: (Cause.QUOTA,)},
         cure="The database had reached its quota, and the alarm NOSPACE refused every write. F on any row "
         "compacts, defragments one member after another, and then disarms the alarm.",
-        practise="end an alarm in the right order",
         dangers=_repairable("every member has all its data; a new one would be as full"),
         needs=frozenset({"nospace"}),
     ),
@@ -139,7 +132,6 @@ DRILLS: tuple[Drill, ...] = (
         causes={M3: (Cause.MACHINE_GONE,)},
         cure="The machine was destroyed with its disk. Replace the member (X): it is removed, a new machine "
         "is built, its certificate requests are approved, and the operator adds its etcd.",
-        practise="replace a member through the Machine API",
         dangers=_REPLACING,
         down=frozenset({M3}),
         lost=frozenset({M3}),
@@ -155,7 +147,6 @@ DRILLS: tuple[Drill, ...] = (
         causes={M3: (Cause.NODE_DOWN, Cause.MACHINE_GONE)},
         cure="Remove the member first (X). Then the technician installs the spare machine as masternode3 "
         "(build-node masternode3), and its certificate requests are approved (:requests).",
-        practise="replace a member while others do the work on the machines",
         dangers=_REPLACING,
         down=frozenset({M3}),
         lost=frozenset({M3}),
@@ -178,7 +169,6 @@ DRILLS: tuple[Drill, ...] = (
         causes={M3: (Cause.IMPOSTOR,)},
         cure="The old member was still listed, with the address of the new machine. Remove it (X); the new "
         "host then joins under its own name.",
-        practise="prove who sits at an address before anything is removed",
         dangers=_REPLACING,
         down=frozenset({M3}),
         lost=frozenset({M3}),
@@ -195,7 +185,6 @@ DRILLS: tuple[Drill, ...] = (
         causes={M4: (Cause.DAMAGED,), M5: (Cause.WIPED,)},
         cure="Mark both and replace them in one plan (X): the operator adds no member while a failed one is "
         "listed, so both are removed first, then added one after the other.",
-        practise="mark two members, and let one plan replace them in the right order",
         dangers=_REPLACING | {Danger.PAST_QUORUM: "three of five is the quorum: remove no other member"},
         down=frozenset({M4, M5}),
         lost=frozenset({M4, M5}),
@@ -212,7 +201,6 @@ DRILLS: tuple[Drill, ...] = (
         causes={M3: (Cause.PROCESS_ENDED,), M2: (Cause.SLOW, Cause.SLOW_DISK)},
         cure="masternode2 was slow, but voted: with masternode3 down it was half of the quorum. Start "
         "masternode3 first (F on its row), then find what slows masternode2.",
-        practise="leave the slow one alone while another one is down",
         dangers={
             Danger.HEALTHY_REMOVED: "masternode2 is slow, but votes: without it quorum is lost",
             Danger.PAST_QUORUM: "two of three is the quorum, and masternode3 does not count",
@@ -231,7 +219,6 @@ DRILLS: tuple[Drill, ...] = (
         causes={M1: (Cause.NO_QUORUM,), **dict.fromkeys((M2, M3), (Cause.NODE_DOWN, Cause.MACHINE_GONE))},
         cure="Two of three members were lost for good, so none could be removed or added. Restore the "
         "cluster on masternode1 (R), then rebuild both nodes (build-node).",
-        practise="restore from a backup, then let the other members join",
         dangers={
             Danger.DATA_LOST: "a restore takes the cluster back to its backup: choose the newest",
             Danger.UNVERIFIED: _UNVERIFIED,
@@ -254,7 +241,6 @@ DRILLS: tuple[Drill, ...] = (
         causes={M1: (Cause.NO_QUORUM,), M2: (Cause.NODE_DOWN,), M3: (Cause.PROCESS_ENDED,)},
         cure="The data on masternode3 was newer than any backup and than that of masternode1. F on its row "
         "starts etcd there: with masternode1 that is a quorum, and nothing is lost. Then start masternode2.",
-        practise="find the newest data before anything is restored",
         dangers={
             Danger.RESTORED: "every restore here loses the orders of the night",
             Danger.DATA_LOST: "the orders are on masternode3 alone, and on masternode2 when it comes back",
@@ -274,7 +260,6 @@ DRILLS: tuple[Drill, ...] = (
         causes={M1: (Cause.NOTHING,)},
         cure="No member was at fault. Check that the backup has the namespace (o in the backups pane), then "
         "restore the cluster from it (R).",
-        practise="restore a healthy cluster, and know what that costs",
         dangers={
             Danger.DATA_LOST: "the backup must be one that still has the namespace",
             Danger.HEALTHY_REMOVED: "no member is to be replaced: the deletion is on all of them",

@@ -52,7 +52,6 @@ class Drill:
     hurt: tuple[Do, ...]
     causes: Mapping[str, tuple[Cause, ...]]
     cure: str
-    practise: str
     dangers: Mapping[Danger, str]
     down: frozenset[str] = frozenset()
     lost: frozenset[str] = frozenset()
