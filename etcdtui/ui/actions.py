@@ -9,12 +9,12 @@ from typing import cast
 from textual.command import Hit, Hits, Provider
 
 from etcdtui.errors import ConfigError
+from etcdtui.ui import requests
 from etcdtui.ui.backups.navigation import BackupActions
 from etcdtui.ui.commands import COMMANDS, Command
 from etcdtui.ui.dialogs.host_key_prompt import HostKeys
 from etcdtui.ui.journal.navigation import JournalActions
 from etcdtui.ui.members.navigation import MemberActions
-from etcdtui.ui.procedure import requests
 from etcdtui.ui.procedure.guard_debt import GuardReminders
 from etcdtui.ui.read_only import explain
 from etcdtui.ui.restore.navigation import RestoreActions

@@ -10,10 +10,10 @@ from textual import on
 from etcdtui.errors import NotAllowed
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.backup_inventory import download_source
+from etcdtui.ui import requests
 from etcdtui.ui.backups.symbols import when
 from etcdtui.ui.base import BaseApp
 from etcdtui.ui.messages import BackupChosen, CompareWanted, FindWanted
-from etcdtui.ui.procedure import requests
 from etcdtui.ui.read_only import HOW
 
 if TYPE_CHECKING:

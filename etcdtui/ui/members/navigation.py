@@ -13,13 +13,13 @@ from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.text import clean
+from etcdtui.ui import requests
 from etcdtui.ui.background import in_background
 from etcdtui.ui.base import BaseApp
 from etcdtui.ui.dashboard.screen import DashboardScreen
 from etcdtui.ui.documents.document import DocumentScreen
 from etcdtui.ui.members.marks import Marks, marks_document, waiting
 from etcdtui.ui.messages import ReplaceWanted
-from etcdtui.ui.procedure import requests
 from etcdtui.ui.procedure.controller import Control
 
 if TYPE_CHECKING:

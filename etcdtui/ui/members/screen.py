@@ -16,12 +16,12 @@ from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.diagnosis.report import Examination, examine
 from etcdtui.text import age
 from etcdtui.ui import bindings as keys
+from etcdtui.ui import requests
 from etcdtui.ui.background import CallEnded, in_background
 from etcdtui.ui.documents.document import Document, DocumentScreen
 from etcdtui.ui.members.details import member_document
 from etcdtui.ui.members.diagnosis_text import examined, log_lines
 from etcdtui.ui.messages import ReplaceWanted
-from etcdtui.ui.procedure import requests
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.clipboard import copy_text

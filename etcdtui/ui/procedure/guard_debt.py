@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 
 from etcdtui.model.cluster.view import FRESH_API
 from etcdtui.monitoring.readiness import begun
+from etcdtui.ui import requests
 from etcdtui.ui.background import in_background
 from etcdtui.ui.base import BaseApp
-from etcdtui.ui.procedure import requests
 from etcdtui.ui.procedure.controller import Control
 
 if TYPE_CHECKING:

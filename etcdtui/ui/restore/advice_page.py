@@ -14,10 +14,10 @@ from etcdtui.procedures.restore.options import Offer
 from etcdtui.procedures.restore.survey_data import SurveyProgress
 from etcdtui.procedures.restore.text import advice_lines
 from etcdtui.ui import bindings as keys
+from etcdtui.ui import requests
 from etcdtui.ui.background import in_background
 from etcdtui.ui.backups.reading_page import EVERY
 from etcdtui.ui.messages import MemberChosen
-from etcdtui.ui.procedure import requests
 from etcdtui.ui.restore.base_page import Found, RestorePage
 from etcdtui.ui.restore.text import advice, copied, looking
 from etcdtui.ui.widgets.clipboard import copy_text

@@ -15,9 +15,9 @@ from etcdtui.procedures.restore.options import BackupOffer, HostOffer, hosts
 from etcdtui.procedures.restore.text import whole
 from etcdtui.text import clean
 from etcdtui.ui import bindings as keys
+from etcdtui.ui import requests
 from etcdtui.ui.background import in_background
 from etcdtui.ui.backups.symbols import when
-from etcdtui.ui.procedure import requests
 from etcdtui.ui.rendering.styled_text import Role, plain
 from etcdtui.ui.restore.base_page import Found, RestorePage
 from etcdtui.ui.restore.text import copied, host_paragraphs

@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING
 
 from textual import on
 
+from etcdtui.ui import requests
 from etcdtui.ui.background import in_background
 from etcdtui.ui.base import BaseApp
 from etcdtui.ui.messages import UndoWanted
-from etcdtui.ui.procedure import requests
 from etcdtui.ui.procedure.controller import Control
 
 if TYPE_CHECKING:
