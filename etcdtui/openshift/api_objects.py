@@ -6,7 +6,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
-from datetime import UTC, datetime
 from typing import Any, TypeVar
 
 from etcdtui.errors import (
@@ -31,6 +30,7 @@ from etcdtui.model.cluster.platform import (
 )
 from etcdtui.openshift import machines
 from etcdtui.openshift import quorum_guard as guard
+from etcdtui.openshift.json_values import count_at, dict_at, dicts_at, moment, text_at
 from etcdtui.text import clean
 
 NAMESPACE = "openshift-etcd"
@@ -80,7 +80,7 @@ def collect(get_list: GetList, get: Get) -> ApiFacts:
             missing.append(f"{what}: {why.rstrip('.')}.")
             return None
 
-    etcd = part("The etcd operator's conditions", lambda: as_dict(get(ETCD))) or {}
+    etcd = part("The etcd operator's conditions", lambda: dict_at(get(ETCD))) or {}
     conditions = parse_conditions(etcd)
     nodes, other_nodes = part("The nodes", lambda: _by_role(get_list(NODES))) or ((), ())
     pods = part("The etcd pods", lambda: parse_pods(get_list(PODS))) or ()
@@ -127,15 +127,15 @@ def _known(get_list: GetList, path: str, query: Sequence[tuple[str, str]] = ()) 
 def parse_conditions(resource: Any) -> tuple[Condition, ...]:
     """Parse ``.status.conditions`` of an operator's resource."""
     conditions = []
-    for item in _items(_status(resource).get("conditions")):
-        kind = as_text(item.get("type"))
+    for item in dicts_at(_status(resource), "conditions"):
+        kind = text_at(item, "type")
         if kind:
             conditions.append(
                 Condition(
                     kind,
-                    as_text(item.get("status")) or "Unknown",
-                    as_text(item.get("reason")),
-                    as_text(item.get("message")),
+                    text_at(item, "status") or "Unknown",
+                    text_at(item, "reason"),
+                    text_at(item, "message"),
                     moment(item.get("lastTransitionTime")),
                 )
             )
@@ -160,9 +160,9 @@ def parse_nodes(items: Iterable[Any]) -> tuple[NodeFacts, ...]:
     """Nodes that run etcd, by name: masters, and the arbiter in clusters with two of them."""
     found = []
     for node in _items(items):
-        meta = as_dict(node.get("metadata"))
-        name = as_text(meta.get("name"))
-        if name and any(label in as_dict(meta.get("labels")) for label in _CONTROL):
+        meta = dict_at(node, "metadata")
+        name = text_at(meta, "name")
+        if name and any(label in dict_at(meta, "labels") for label in _CONTROL):
             found.append(_node(node, name))
     return tuple(sorted(found, key=lambda n: n.name))
 
@@ -172,7 +172,7 @@ def _by_role(items: Iterable[Any]) -> tuple[tuple[NodeFacts, ...], tuple[NodeFac
     items = list(_items(items))
     nodes = parse_nodes(items)
     names = {node.name for node in nodes}
-    named = ((node, as_text(as_dict(node.get("metadata")).get("name"))) for node in items)
+    named = ((node, text_at(node, "metadata", "name")) for node in items)
     return nodes, tuple(_node(node, name) for node, name in named if name and name not in names)
 
 
@@ -180,8 +180,8 @@ def parse_pods(items: Iterable[Any]) -> tuple[PodFacts, ...]:
     """etcd pods by node, without guard, installer and pruner pods."""
     pods = []
     for pod in _items(items):
-        meta = as_dict(pod.get("metadata"))
-        name, labels = as_text(meta.get("name")), as_dict(meta.get("labels"))
+        meta = dict_at(pod, "metadata")
+        name, labels = text_at(meta, "name"), dict_at(meta, "labels")
         if not name.startswith("etcd-") or name.startswith(_OTHERS):
             continue
         if labels and "etcd" not in (labels.get("k8s-app"), labels.get("app")):
@@ -202,26 +202,26 @@ def _cluster_version(resource: Any) -> tuple[str, str, bool, float | None]:
 
 def parse_updating(resource: Any) -> bool:
     """Whether an OpenShift update is in progress, by the newest entry of the history."""
-    newest = next(iter(_items(_status(resource).get("history"))), {})
+    newest = next(iter(dicts_at(_status(resource), "history")), {})
     return newest.get("state") == "Partial"
 
 
 def parse_installed(resource: Any) -> float | None:
     """End of the installation in epoch seconds: the oldest completed entry of the history."""
-    history = _items(_status(resource).get("history"))
+    history = dicts_at(_status(resource), "history")
     ends = [moment(entry.get("completionTime")) for entry in history if entry.get("state") == "Completed"]
     return min((end for end in ends if end is not None), default=None)
 
 
 def parse_replicas(etcd: Any) -> int:
     """Number of control plane nodes that the etcd operator expects; 0 if unknown."""
-    observed = as_dict(as_dict(as_dict(etcd).get("spec")).get("observedConfig"))
-    return _count(as_dict(observed.get("controlPlane")).get("replicas"))
+    observed = dict_at(etcd, "spec", "observedConfig")
+    return count_at(observed, "controlPlane", "replicas")
 
 
 def parse_topology(infrastructure: Any) -> str:
     """HighlyAvailable, SingleReplica, DualReplica, HighlyAvailableArbiter or External."""
-    return as_text(_status(infrastructure).get("controlPlaneTopology"))
+    return text_at(_status(infrastructure), "controlPlaneTopology")
 
 
 def _topology(get: Get) -> str:
@@ -236,25 +236,15 @@ def parse_operators(items: Iterable[Any]) -> tuple[OperatorFacts, ...]:
     """Cluster operators by name with their three conditions; the message belongs to the most serious one."""
     operators = []
     for item in _items(items):
-        name = as_text(as_dict(item.get("metadata")).get("name"))
+        name = text_at(item, "metadata", "name")
         if not name:
             continue
         conditions = {c.type: c for c in parse_conditions(item)}
-
-        def holds(kind: str, conditions: Mapping[str, Condition] = conditions) -> bool:
-            return kind in conditions and conditions[kind].status == "True"
-
-        available, progressing, degraded = holds("Available"), holds("Progressing"), holds("Degraded")
+        holds = {kind for kind, c in conditions.items() if c.status == "True"}
+        available, progressing, degraded = "Available" in holds, "Progressing" in holds, "Degraded" in holds
         worst = "Degraded" if degraded else "Available" if not available else "Progressing"
-        operators.append(
-            OperatorFacts(
-                name,
-                available,
-                progressing,
-                degraded,
-                conditions[worst].message if worst in conditions else "",
-            )
-        )
+        message = conditions[worst].message if worst in conditions else ""
+        operators.append(OperatorFacts(name, available, progressing, degraded, message))
     return tuple(sorted(operators, key=lambda o: o.name))
 
 
@@ -262,16 +252,16 @@ def parse_pools(items: Iterable[Any]) -> tuple[PoolFacts, ...]:
     """Machine config pools of the nodes that run etcd, by name."""
     pools = []
     for pool in _items(items):
-        name, status = as_text(as_dict(pool.get("metadata")).get("name")), _status(pool)
+        name, status = text_at(pool, "metadata", "name"), _status(pool)
         if name in _CONTROL_POOLS:
             holds = {c.type for c in parse_conditions(pool) if c.status == "True"}
             pools.append(
                 PoolFacts(
                     name,
-                    nodes=_count(status.get("machineCount")),
-                    updated=_count(status.get("updatedMachineCount")),
+                    nodes=count_at(status, "machineCount"),
+                    updated=count_at(status, "updatedMachineCount"),
                     updating="Updating" in holds or _has_new_configuration(pool),
-                    paused=as_dict(pool.get("spec")).get("paused") is True,
+                    paused=dict_at(pool, "spec").get("paused") is True,
                     degraded="Degraded" in holds,
                 )
             )
@@ -284,36 +274,19 @@ def _has_new_configuration(pool: Mapping[str, Any]) -> bool:
     The status is updated within seconds, but can take minutes if its
     controller is itself moved to another node.
     """
-    wanted, had = (
-        as_text(as_dict(as_dict(pool.get(part)).get("configuration")).get("name"))
-        for part in ("spec", "status")
-    )
+    wanted, had = (text_at(pool, part, "configuration", "name") for part in ("spec", "status"))
     return bool(wanted and had) and wanted != had
-
-
-def moment(value: Any) -> float | None:
-    """An RFC 3339 time in epoch seconds; None if invalid."""
-    if not isinstance(value, str) or len(value) > 40:
-        return None
-    try:
-        when = datetime.fromisoformat(value)
-    except ValueError:
-        return None
-    try:
-        return (when if when.tzinfo else when.replace(tzinfo=UTC)).timestamp()
-    except (OverflowError, ValueError):
-        return None
 
 
 def _node(node: Mapping[str, Any], name: str) -> NodeFacts:
     status = _status(node)
-    addresses = [a for a in _items(status.get("addresses")) if a.get("type") == "InternalIP"]
-    address = next((as_text(a.get("address")) for a in addresses if as_text(a.get("address"))), "")
+    addresses = [a for a in dicts_at(status, "addresses") if a.get("type") == "InternalIP"]
+    address = next((text_at(a, "address") for a in addresses if text_at(a, "address")), "")
     ready = next((c for c in parse_conditions(node) if c.type == "Ready"), None)
-    meta, spec = as_dict(node.get("metadata")), as_dict(node.get("spec"))
+    meta, spec = dict_at(node, "metadata"), dict_at(node, "spec")
     reason = ""
     if ready is None or ready.status != "True":
-        taints = [as_text(t.get("key")) for t in _items(spec.get("taints"))]
+        taints = [text_at(t, "key") for t in dicts_at(spec, "taints")]
         reason = (ready.reason or ready.message) if ready else "not reported"
         reason = "unreachable" if "node.kubernetes.io/unreachable" in taints else reason
     return NodeFacts(
@@ -322,7 +295,7 @@ def _node(node: Mapping[str, Any], name: str) -> NodeFacts:
         ready is not None and ready.status == "True",
         reason,
         cordoned=spec.get("unschedulable") is True,
-        update=_update(as_dict(meta.get("annotations"))),
+        update=_update(dict_at(meta, "annotations")),
         deleting=bool(meta.get("deletionTimestamp")),
         disk_pressure=has_disk_pressure(node),
     )
@@ -335,7 +308,7 @@ def has_disk_pressure(node: Mapping[str, Any]) -> bool:
 def _update(annotations: Mapping[str, Any]) -> NodeUpdate:
     """Update state of a node, from the annotations of the machine-config operator."""
     current, desired, state, drain = (
-        as_text(annotations.get(f"{_MACHINE_CONFIG}/{key}"))
+        text_at(annotations, f"{_MACHINE_CONFIG}/{key}")
         for key in ("currentConfig", "desiredConfig", "state", "desiredDrain")
     )
     wanted = bool(desired) and current != desired
@@ -347,46 +320,33 @@ def _update(annotations: Mapping[str, Any]) -> NodeUpdate:
 
 
 def _pod(pod: Mapping[str, Any], name: str) -> PodFacts:
-    spec, status = as_dict(pod.get("spec")), _status(pod)
-    statuses = list(_items(status.get("containerStatuses")))
-    containers = len(list(_items(spec.get("containers")))) or len(statuses)
+    spec, status = dict_at(pod, "spec"), _status(pod)
+    statuses = list(dicts_at(status, "containerStatuses"))
+    containers = len(list(dicts_at(spec, "containers"))) or len(statuses)
     waiting = ""
     for container in statuses:
-        state = as_dict(container.get("state"))
-        reason = as_text(as_dict(state.get("waiting")).get("reason"))
-        reason = reason or as_text(as_dict(state.get("terminated")).get("reason"))
+        state = dict_at(container, "state")
+        reason = text_at(state, "waiting", "reason")
+        reason = reason or text_at(state, "terminated", "reason")
         if reason and (not waiting or container.get("name") == "etcd"):
             waiting = reason
     return PodFacts(
         name=name,
-        node=as_text(spec.get("nodeName")) or name.removeprefix("etcd-"),
+        node=text_at(spec, "nodeName") or name.removeprefix("etcd-"),
         ready=sum(1 for container in statuses if container.get("ready") is True),
         containers=containers,
-        phase=as_text(status.get("phase")) or "Unknown",
-        restarts=sum(_count(container.get("restartCount")) for container in statuses),
+        phase=text_at(status, "phase") or "Unknown",
+        restarts=sum(count_at(container, "restartCount") for container in statuses),
         waiting=waiting,
     )
+
+
+def _items(value: Any) -> list[Mapping[str, Any]]:
+    """The items of a list, or of a complete list object."""
+    return dicts_at(value, "items") or dicts_at(value)
 
 
 def _status(resource: Any) -> Mapping[str, Any]:
     if not isinstance(resource, dict):
         raise UnexpectedOutput("The API sent an unexpected answer instead of an object.")
-    return as_dict(resource.get("status"))
-
-
-def as_dict(value: Any) -> Mapping[str, Any]:
-    return value if isinstance(value, dict) else {}
-
-
-def _items(value: Any) -> Iterable[Mapping[str, Any]]:
-    if isinstance(value, dict):  # a complete list object
-        value = value.get("items")
-    return [item for item in value if isinstance(item, dict)] if isinstance(value, list | tuple) else []
-
-
-def as_text(value: Any) -> str:
-    return value if isinstance(value, str) else ""
-
-
-def _count(value: Any) -> int:
-    return value if isinstance(value, int) and not isinstance(value, bool) and value > 0 else 0
+    return dict_at(resource, "status")

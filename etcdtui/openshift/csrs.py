@@ -18,7 +18,7 @@ from typing import Any
 from etcdtui.errors import EtcdTuiError, NotFound
 from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.openshift.api_objects import as_dict, as_text, moment
+from etcdtui.openshift.json_values import dict_at, dicts_at, moment, text_at
 from etcdtui.text import age, clean, listed
 
 V1 = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
@@ -99,21 +99,21 @@ class CertificateRequest:
 
 def parse(document: Mapping[str, Any]) -> CertificateRequest | None:
     """Parse a request; None for other objects."""
-    meta, spec, status = (as_dict(document.get(key)) for key in ("metadata", "spec", "status"))
-    name = as_text(meta.get("name"))
+    meta, spec, status = (dict_at(document, key) for key in ("metadata", "spec", "status"))
+    name = text_at(meta, "name")
     if not name:
         return None
     asked = _Asked()
     unreadable = ""
     try:
-        asked = _read(as_text(spec.get("request")))
+        asked = _read(text_at(spec, "request"))
     except ValueError as exc:
         unreadable = clean(str(exc), 120)
     lifetime = spec.get("expirationSeconds")
     return CertificateRequest(
         name=name,
-        signer=as_text(spec.get("signerName")),
-        requestor=as_text(spec.get("username")),
+        signer=text_at(spec, "signerName"),
+        requestor=text_at(spec, "username"),
         groups=_texts(spec.get("groups")),
         usages=_texts(spec.get("usages")),
         subject=asked.subject,
@@ -123,7 +123,7 @@ def parse(document: Mapping[str, Any]) -> CertificateRequest | None:
         created=moment(meta.get("creationTimestamp")),
         lifetime=lifetime if isinstance(lifetime, int) and not isinstance(lifetime, bool) else None,
         unreadable=unreadable,
-        uid=as_text(meta.get("uid")),
+        uid=text_at(meta, "uid"),
     )
 
 
@@ -142,20 +142,14 @@ def pending_count(get_list: Callable[[str], Iterable[Any]], facts: ApiFacts, now
     complete = sum(node.ready for node in facts.nodes) >= max(facts.replicas, len(facts.nodes))
 
     def waits(item: Mapping[str, Any]) -> bool:
-        spec, created = (
-            as_dict(item.get("spec")),
-            moment(as_dict(item.get("metadata")).get("creationTimestamp")),
-        )
-        if (
-            as_text(spec.get("signerName")) not in _USAGES
-            or _state(as_dict(item.get("status"))) is not CsrState.PENDING
-        ):
+        spec, created = dict_at(item, "spec"), moment(text_at(item, "metadata", "creationTimestamp"))
+        if text_at(spec, "signerName") not in _USAGES or _state(dict_at(item, "status")) != CsrState.PENDING:
             return False
-        return not complete or as_text(spec.get("username")) in own or now - (created or 0) > YOUNG
+        return not complete or text_at(spec, "username") in own or now - (created or 0) > YOUNG
 
     for path in (V1, V1BETA1):
         try:
-            return sum(waits(as_dict(item)) for item in get_list(path))
+            return sum(waits(dict_at(item)) for item in get_list(path))
         except NotFound:
             continue
         except EtcdTuiError:
@@ -192,9 +186,7 @@ def approval(document: Mapping[str, Any], now: float, who: str) -> dict[str, Any
     It keeps its resourceVersion, so a request that has changed meanwhile is not approved.
     """
     body = copy.deepcopy(dict(document))
-    status = dict(as_dict(body.get("status")))
-    conditions = status.get("conditions")
-    kept = [c for c in conditions if isinstance(c, dict)] if isinstance(conditions, list) else []
+    status = dict(dict_at(body, "status"))
     decided = {
         "type": "Approved",
         "status": "True",
@@ -202,7 +194,7 @@ def approval(document: Mapping[str, Any], now: float, who: str) -> dict[str, Any
         "message": f"Looked at and approved by {who} with etcdtui.",
         "lastUpdateTime": f"{datetime.fromtimestamp(now, UTC):%Y-%m-%dT%H:%M:%SZ}",
     }
-    body["status"] = status | {"conditions": [*kept, decided]}
+    body["status"] = status | {"conditions": [*dicts_at(status, "conditions"), decided]}
     return body
 
 
@@ -290,10 +282,7 @@ def _read(request: str) -> _Asked:
 
 
 def _state(status: Mapping[str, Any]) -> CsrState:
-    conditions = status.get("conditions")
-    kinds = (
-        {c.get("type") for c in conditions if isinstance(c, dict)} if isinstance(conditions, list) else set()
-    )
+    kinds = {c.get("type") for c in dicts_at(status, "conditions")}
     if "Denied" in kinds:
         return CsrState.DENIED
     if "Failed" in kinds:

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any
 
+from etcdtui.openshift.json_values import count_at, dict_at, dicts_at, text_at
 from etcdtui.text import clean, listed
 
 NAMESPACE = "openshift-machine-api"
@@ -87,34 +88,32 @@ class MachineSet:
 
 def parse_machine(document: Mapping[str, Any]) -> Machine | None:
     """Parse a Machine; None for other objects."""
-    meta, spec, status = (_inner(document, key) for key in ("metadata", "spec", "status"))
-    name = _text(meta.get("name"))
+    meta, spec, status = (dict_at(document, key) for key in ("metadata", "spec", "status"))
+    name = text_at(meta, "name")
     if not name:
         return None
-    addresses = [a for a in _items(status.get("addresses")) if _text(a.get("address"))]
-    phase = _text(status.get("phase"))
-    hooks = [
-        h for kind in ("preDrain", "preTerminate") for h in _items(_inner(spec, "lifecycleHooks").get(kind))
-    ]
-    trouble = _text(status.get("errorMessage")) or _text(status.get("errorReason"))
+    addresses = [a for a in dicts_at(status, "addresses") if text_at(a, "address")]
+    phase = text_at(status, "phase")
+    hooks = [h for kind in ("preDrain", "preTerminate") for h in dicts_at(spec, "lifecycleHooks", kind)]
+    trouble = text_at(status, "errorMessage") or text_at(status, "errorReason")
     return Machine(
         name=name,
-        uid=_text(meta.get("uid")),
+        uid=text_at(meta, "uid"),
         phase=Phase(phase) if phase in set(Phase) else Phase.OTHER,
-        node=_text(_inner(status, "nodeRef").get("name")),
+        node=text_at(status, "nodeRef", "name"),
         names=tuple(dict.fromkeys(a["address"] for a in addresses if a.get("type") in _NAMES)),
         addresses=tuple(dict.fromkeys(a["address"] for a in addresses if a.get("type") not in _NAMES)),
-        instance=_text(_inner(status, "providerStatus").get("instanceState")),
+        instance=text_at(status, "providerStatus", "instanceState"),
         trouble=trouble,
         deleting="deletionTimestamp" in meta,
-        hooks=tuple(_text(h.get("owner")) or _text(h.get("name")) for h in hooks),
+        hooks=tuple(text_at(h, "owner") or text_at(h, "name") for h in hooks),
         control_plane=in_control_plane(document),
     )
 
 
 def in_control_plane(document: Mapping[str, Any]) -> bool:
     """Whether the Machine's host runs etcd, by its role."""
-    return _inner(_inner(document, "metadata"), "labels").get(_ROLE) in _CONTROL
+    return dict_at(document, "metadata", "labels").get(_ROLE) in _CONTROL
 
 
 def leaving(machines: Iterable[Mapping[str, Any]]) -> frozenset[str]:
@@ -125,18 +124,11 @@ def leaving(machines: Iterable[Mapping[str, Any]]) -> frozenset[str]:
 
 def parse_machine_set(document: Mapping[str, Any]) -> MachineSet | None:
     """Parse a ControlPlaneMachineSet; None for other objects."""
-    spec, status = _inner(document, "spec"), _inner(document, "status")
-    name = _text(_inner(document, "metadata").get("name"))
+    name = text_at(document, "metadata", "name")
     if not name:
         return None
-    return MachineSet(
-        name,
-        spec.get("state") == "Active",
-        *(
-            n if isinstance(n := part.get(key), int) else 0
-            for part, key in ((spec, "replicas"), (status, "readyReplicas"))
-        ),
-    )
+    replicas, ready = count_at(document, "spec", "replicas"), count_at(document, "status", "readyReplicas")
+    return MachineSet(name, text_at(document, "spec", "state") == "Active", replicas, ready)
 
 
 def set_active(machine_sets: Iterable[Mapping[str, Any]]) -> bool:
@@ -158,8 +150,8 @@ def of_node(machines: Iterable[Mapping[str, Any]], node: str) -> Mapping[str, An
 
 def is_bare_metal(machine: Mapping[str, Any]) -> bool:
     """Whether a host must be registered by hand before a new Machine of this kind can use it."""
-    value = _inner(_inner(_inner(machine, "spec"), "providerSpec"), "value")
-    return _text(value.get("kind")) == "BareMetalMachineProviderSpec"
+    value = dict_at(machine, "spec", "providerSpec", "value")
+    return text_at(value, "kind") == "BareMetalMachineProviderSpec"
 
 
 def path(name: str) -> str:
@@ -172,14 +164,14 @@ def successor(old: Mapping[str, Any], names: Collection[str]) -> dict[str, Any]:
     As documented, it omits status, provider ID, annotations, generation and everything
     set by the API or the etcd operator.
     """
-    meta, spec = _inner(old, "metadata"), copy.deepcopy(dict(_inner(old, "spec")))
+    meta, spec = dict_at(old, "metadata"), copy.deepcopy(dict(dict_at(old, "spec")))
     for key in ("providerID", "lifecycleHooks"):
         spec.pop(key, None)
     return {
         "apiVersion": old.get("apiVersion") or "machine.openshift.io/v1beta1",
         "kind": "Machine",
         "metadata": {
-            "name": next_name(_text(meta.get("name")), names),
+            "name": next_name(text_at(meta, "name"), names),
             **{key: copy.deepcopy(meta[key]) for key in _KEPT if key in meta},
         },
         "spec": spec,
@@ -199,16 +191,3 @@ def as_yaml(document: Mapping[str, Any]) -> str:
     import yaml  # slow, and not needed at the start
 
     return yaml.safe_dump(dict(document), sort_keys=False, default_flow_style=False, allow_unicode=True)
-
-
-def _inner(document: Mapping[str, Any], key: str) -> Mapping[str, Any]:
-    value = document.get(key)
-    return value if isinstance(value, dict) else {}
-
-
-def _items(value: Any) -> list[Mapping[str, Any]]:
-    return [item for item in value if isinstance(item, dict)] if isinstance(value, list) else []
-
-
-def _text(value: Any) -> str:
-    return value if isinstance(value, str) else ""

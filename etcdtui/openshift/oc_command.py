@@ -8,6 +8,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Literal
 
+from etcdtui.openshift.json_values import dicts_at, text_at
+
 Verb = Literal["get", "create", "patch", "replace", "delete"]
 
 _PATH = re.compile(
@@ -52,7 +54,7 @@ def target(path: str) -> Target:
 def named(path: str, body: Mapping[str, Any] | None = None) -> str:
     """Kind and name of the written object for sentences, also for a new object."""
     known = target(path)
-    return f"{known.kind}/{known.name or _name(body)}".rstrip("/")
+    return f"{known.kind}/{known.name or text_at(body, 'metadata', 'name')}".rstrip("/")
 
 
 def command(
@@ -71,20 +73,18 @@ def command(
         case "delete":
             return ("oc", "delete", known.kind, *where, known.name, "--wait=false", *tried)
         case "create" | "replace":
-            return ("oc", verb, *where, "-f", f"{known.name or _name(body) or 'new'}.yaml", *tried)
+            return (
+                "oc",
+                verb,
+                *where,
+                "-f",
+                f"{known.name or text_at(body, 'metadata', 'name') or 'new'}.yaml",
+                *tried,
+            )
         case "get":
             return ("oc", "get", str(known), *where, "-o", "json")
 
 
-def _name(body: Mapping[str, Any] | None) -> str:
-    metadata = body.get("metadata") if body else None
-    return str(metadata.get("name") or "") if isinstance(metadata, dict) else ""
-
-
 def _decision(body: Mapping[str, Any] | None) -> str:
-    status = body.get("status") if body else None
-    conditions = status.get("conditions") if isinstance(status, dict) else None
-    denied = isinstance(conditions, list) and any(
-        isinstance(one, dict) and one.get("type") == "Denied" for one in conditions
-    )
+    denied = any(one.get("type") == "Denied" for one in dicts_at(body, "status", "conditions"))
     return "deny" if denied else "approve"

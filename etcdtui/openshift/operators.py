@@ -7,7 +7,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from etcdtui.openshift.api_objects import NAMESPACE, as_dict, parse_conditions
+from etcdtui.openshift.api_objects import NAMESPACE, parse_conditions
+from etcdtui.openshift.json_values import count_at, dict_at, dicts_at, text_at
 from etcdtui.text import clean, counted, listed
 
 OPERATORS = {
@@ -47,8 +48,7 @@ def redeployment(reason: str) -> dict[str, Any]:
 
 def redeployment_reason(resource: Mapping[str, Any]) -> str:
     """Reason of the last forced rollout; empty if there was none."""
-    told = as_dict(resource.get("spec")).get("forceRedeploymentReason")
-    return told if isinstance(told, str) else ""
+    return text_at(resource, "spec", "forceRedeploymentReason")
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,15 +111,14 @@ class Rollout:
 
 def parse_rollout(resource: Mapping[str, Any]) -> Rollout:
     """Parse the resource of one of the four operators. Missing and invalid values are skipped."""
-    status = as_dict(resource.get("status"))
+    status = dict_at(resource, "status")
     condition = next(
         (c for c in parse_conditions(dict(resource)) if c.type == "NodeInstallerProgressing"), None
     )
-    listing = status.get("nodeStatuses")
-    items = [n for n in listing if isinstance(n, dict)] if isinstance(listing, list) else []
+    items = dicts_at(status, "nodeStatuses")
     message = condition.message if condition else ""
     return Rollout(
-        latest=_number(status.get("latestAvailableRevision")),
+        latest=count_at(status, "latestAvailableRevision"),
         nodes=tuple(_node(item) for item in items if isinstance(item.get("nodeName"), str)),
         counted=revisions(message),
         settled=condition.status == "False" and condition.reason == "AllNodesAtLatestRevision"
@@ -136,14 +135,10 @@ def revisions(message: str) -> dict[int, int]:
 
 
 def _node(item: Mapping[str, Any]) -> NodeRevision:
-    current, target = _number(item.get("currentRevision")), _number(item.get("targetRevision"))
-    failed = _number(item.get("lastFailedRevision"))
+    current, target = count_at(item, "currentRevision"), count_at(item, "targetRevision")
+    failed = count_at(item, "lastFailedRevision")
     errors = item.get("lastFailedRevisionErrors")
     said = " ".join(str(e) for e in errors) if isinstance(errors, list) else ""
     # A failure of an earlier revision is outdated.
     live = failed > current and (not target or failed >= target)
     return NodeRevision(item["nodeName"], current, target, (said or f"revision {failed}") if live else "")
-
-
-def _number(value: Any) -> int:
-    return value if isinstance(value, int) and not isinstance(value, bool) and value > 0 else 0

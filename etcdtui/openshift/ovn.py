@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from etcdtui.openshift.api_objects import moment
+from etcdtui.openshift.json_values import moment, text_at
 from etcdtui.openshift.paths import Layout
 
 NETWORK = "/apis/config.openshift.io/v1/networks/cluster"
@@ -43,12 +43,7 @@ class Pod:
 
 def network_of(resource: Any) -> str:
     """Network type in network.config/cluster; empty if missing."""
-    document = resource if isinstance(resource, Mapping) else {}
-    for part in (document.get("status"), document.get("spec")):
-        told = part.get("networkType") if isinstance(part, Mapping) else None
-        if isinstance(told, str) and told:
-            return told
-    return ""
+    return text_at(resource, "status", "networkType") or text_at(resource, "spec", "networkType")
 
 
 def parse_network(said: str) -> str:

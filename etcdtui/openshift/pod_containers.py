@@ -7,9 +7,9 @@ from typing import Any
 
 from etcdtui.etcd.log_signatures import recognise, spoken
 from etcdtui.model.cluster.probe import ContainerSeen
-from etcdtui.openshift.api_objects import moment
 from etcdtui.openshift.host.etcd_startup import own_url, startup
 from etcdtui.openshift.host.probe_output import SHOWN, speaking
+from etcdtui.openshift.json_values import moment
 from etcdtui.text import clean
 
 NAME = "etcd"

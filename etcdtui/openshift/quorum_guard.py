@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from etcdtui.openshift.json_values import value_at
+
 GUARD = "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"
 
 
@@ -24,8 +26,7 @@ def on(present: Any) -> dict[str, Any]:
 
 def overrides(etcd: Mapping[str, Any]) -> Any:
     """All overrides in the operator's resource."""
-    spec = etcd.get("spec")
-    return spec.get("unsupportedConfigOverrides") if isinstance(spec, dict) else None
+    return value_at(etcd, "spec", "unsupportedConfigOverrides")
 
 
 def is_off(etcd: Mapping[str, Any]) -> bool:

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import json
 import re
-from typing import Any
 
 from etcdtui.model.cluster.lock import Lock
+from etcdtui.openshift.json_values import text_at
 from etcdtui.text import clean
 
 RUN = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,127}\Z")
@@ -40,9 +40,7 @@ def parse_lock(stamped: str) -> Lock | None:
         made = float(since)
     except (ValueError, KeyError, TypeError):
         return Lock("", "", "", "", silent, silent)
-    who, title, cluster, broke = (_text(owner.get(k)) for k in ("who", "procedure", "cluster", "broke"))
+    who, title, cluster, broke = (
+        clean(text_at(owner, k), _TEXT) for k in ("who", "procedure", "cluster", "broke")
+    )
     return Lock(run, who, title, cluster, max(0.0, now - made), silent, broke)
-
-
-def _text(value: Any) -> str:
-    return clean(value, _TEXT) if isinstance(value, str) else ""

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
-from datetime import UTC, datetime
 from typing import Any
 
 from etcdtui.errors import UnexpectedOutput
@@ -29,6 +28,7 @@ from etcdtui.openshift.host.etcd_startup import own_url, startup
 from etcdtui.openshift.host.host_output import time_source
 from etcdtui.openshift.host.printed_values import by_word, disk_space, first_line, openssl_date
 from etcdtui.openshift.host.probe_scripts import MANIFEST
+from etcdtui.openshift.json_values import dicts_at, moment, text_at, value_at
 from etcdtui.openshift.machines import in_control_plane
 from etcdtui.openshift.paths import Layout
 from etcdtui.text import clean
@@ -92,10 +92,8 @@ def parse_machine(items: Sequence[Mapping[str, Any]], node: str) -> MachineSeen:
     """The Machine of ``node`` among those in the Machine API; without a name if there is none."""
     control_plane = [item for item in items if in_control_plane(item)] or list(items)
     for item in control_plane:
-        names = [_at(item, "status", "nodeRef", "name")]
-        addresses = _at(item, "status", "addresses")
-        if isinstance(addresses, list):
-            names += [a.get("address") for a in addresses if isinstance(a, dict)]
+        names = [value_at(item, "status", "nodeRef", "name")]
+        names += [a.get("address") for a in dicts_at(item, "status", "addresses")]
         if node not in names:
             continue
         return MachineSeen(
@@ -108,15 +106,8 @@ def parse_machine(items: Sequence[Mapping[str, Any]], node: str) -> MachineSeen:
     return MachineSeen(bare_metal=not control_plane)
 
 
-def _at(item: Any, *path: str) -> Any:
-    for key in path:
-        item = item.get(key) if isinstance(item, Mapping) else None
-    return item
-
-
 def _word(item: Any, *path: str) -> str:
-    found = _at(item, *path)
-    return clean(found, 200) if isinstance(found, str) else ""
+    return clean(text_at(item, *path), 200)
 
 
 def _lines(stdout: bytes, first: str, host: str) -> list[str]:
@@ -300,12 +291,9 @@ def _whole(word: str) -> int | None:
 
 
 def _moment(told: str) -> float | None:
-    try:
-        moment = datetime.fromisoformat(re.sub(r"(\.\d{6})\d+", r"\1", told))
-    except ValueError:
-        return None
-    seconds = (moment if moment.tzinfo else moment.replace(tzinfo=UTC)).timestamp()
-    return seconds if seconds > 0 else None
+    """None also for the year 1, which crictl prints for what has not happened."""
+    seconds = moment(told)
+    return seconds if seconds is not None and seconds > 0 else None
 
 
 def _data(found: Mapping[str, Sequence[str]], layout: Layout) -> DataSeen:

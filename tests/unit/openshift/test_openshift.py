@@ -37,6 +37,7 @@ from etcdtui.openshift import api_objects as objects
 from etcdtui.openshift import etcd_pod, machines
 from etcdtui.openshift.host import host_glance, host_output, host_scripts
 from etcdtui.openshift.host.host_clock import Asked
+from etcdtui.openshift.json_values import moment
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.command_wrapping import split_sudo
 from etcdtui.remote.jobs import Job, cancel, look, start
@@ -883,5 +884,5 @@ def test_any_object_raises_nothing_but_ours(value: Any) -> None:
     "text", [None, 5, "", "yesterday", "2026-13-01T00:00:00Z", "0001-01-01T00:00:00", "9" * 50]
 )
 def test_odd_times(text: Any) -> None:
-    value = objects.moment(text)
+    value = moment(text)
     assert value is None or value < 0
