@@ -1,7 +1,4 @@
-"""Parses the output of etcdctl into model facts.
-
-``explain`` (see ``stderr_causes``) finds the reason of a failure in standard error.
-"""
+"""Parses the output of etcdctl into model facts."""
 
 from __future__ import annotations
 
@@ -11,22 +8,8 @@ from dataclasses import dataclass
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.etcd import json_shapes as shapes
 from etcdtui.etcd.json_shapes import Alarm
-from etcdtui.etcd.stderr_causes import explain, last_words
 from etcdtui.model.members import EndpointStatus, MemberList
 from etcdtui.text import clean
-
-__all__ = [
-    "Alarm",
-    "EndpointHealth",
-    "alarm_list",
-    "duration",
-    "endpoint_hashes",
-    "endpoint_health",
-    "endpoint_statuses",
-    "explain",
-    "last_words",
-    "member_list",
-]
 
 _DURATION_PART = re.compile(r"(\d{1,9}(?:\.\d{0,12})?)(ns|us|µs|μs|ms|h|m|s)")
 _SECONDS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "us": 1e-6, "µs": 1e-6, "μs": 1e-6, "ns": 1e-9}

@@ -12,29 +12,10 @@ from typing import Any
 
 from etcdtui.errors import EtcdTuiError, UnexpectedOutput
 from etcdtui.etcd import json_shapes as shapes
-from etcdtui.etcd.http1 import NoGateway, Request, Response, ResponseParser, encode
+from etcdtui.etcd.http1 import NoGateway, Request, Response
 from etcdtui.model.members import EndpointStatus, MemberList
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.text import clean
-
-__all__ = [
-    "GatewayError",
-    "NoGateway",
-    "Request",
-    "Response",
-    "ResponseParser",
-    "check_read",
-    "encode",
-    "linearizable_read",
-    "member_list",
-    "metrics",
-    "parse_member_list",
-    "parse_metrics",
-    "parse_status",
-    "serializable_read",
-    "status",
-    "version",
-]
 
 _GRPC = {2: "unknown", 4: "deadline exceeded", 8: "resource exhausted", 14: "unavailable"}
 _NOT_SERVED = frozenset({404, 405, 415, 426})
@@ -68,19 +49,19 @@ def status() -> Request:
     return _post("/v3/maintenance/status", {})
 
 
-def member_list(linearizable: bool = False) -> Request:
-    """The member list as this member knows it, or confirmed by the quorum (3.5 and newer)."""
-    return _post("/v3/cluster/member/list", {"linearizable": True} if linearizable else {})
+def member_list() -> Request:
+    """The member list as this member knows it."""
+    return _post("/v3/cluster/member/list", {})
 
 
-def linearizable_read(key: bytes = b"health") -> Request:
+def linearizable_read() -> Request:
     """A read that needs the quorum; the key need not exist. ``endpoint health`` uses the same."""
-    return _range(key, serializable=False)
+    return _range(serializable=False)
 
 
-def serializable_read(key: bytes = b"health") -> Request:
+def serializable_read() -> Request:
     """A read of this member's own data, without the others."""
-    return _range(key, serializable=True)
+    return _range(serializable=True)
 
 
 def version() -> Request:
@@ -125,8 +106,8 @@ def _post(path: str, body: Mapping[str, Any]) -> Request:
     return Request("POST", path, json.dumps(body, separators=(",", ":")).encode())
 
 
-def _range(key: bytes, *, serializable: bool) -> Request:
-    body: dict[str, Any] = {"key": base64.b64encode(key).decode(), "limit": "1", "keys_only": True}
+def _range(*, serializable: bool) -> Request:
+    body: dict[str, Any] = {"key": base64.b64encode(b"health").decode(), "limit": "1", "keys_only": True}
     if serializable:
         body["serializable"] = True
     return _post("/v3/kv/range", body)

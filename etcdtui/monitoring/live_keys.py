@@ -10,9 +10,9 @@ from collections.abc import Callable, Iterator
 
 from etcdtui.errors import Cancelled, CommandFailed, TimedOut, Unreachable
 from etcdtui.etcd import key_pages as listing
-from etcdtui.etcd.etcdctl_output import explain
-from etcdtui.etcd.gateway_api import NoGateway
+from etcdtui.etcd.http1 import NoGateway
 from etcdtui.etcd.key_pages import LiveKey, Page
+from etcdtui.etcd.stderr_causes import explain
 from etcdtui.model.cluster.view import ClusterView, Transport
 from etcdtui.monitoring.gateway_connection import client_port, open_pipe
 from etcdtui.monitoring.query_host import QueryHost

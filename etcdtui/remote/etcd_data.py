@@ -21,21 +21,15 @@ _LOOK = script("restore/data")
 _READ = script("restore/page")
 
 _DB = re.compile(r"^db (\d{1,15}) (\d{1,12})$", re.MULTILINE)
-_SNAP = re.compile(r"^snap ([0-9a-f]{16})-[0-9a-f]{16}\.snap$", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
 class OnDisk:
-    """Position of a member's data. ``written``: the file's mtime, epoch seconds by the host's clock.
-
-    ``least_term``: term in the name of the last raft snapshot, a lower bound
-    for the data's term; 0 if unknown.
-    """
+    """Position of a member's data. ``written``: the file's mtime, epoch seconds by the host's clock."""
 
     position: Position
     size: int
     written: float
-    least_term: int = 0
 
 
 class RemotePages(Pages):
@@ -62,10 +56,10 @@ def read_position(runner: Runner, sudo: Sequence[str], folder: str) -> OnDisk:
     Raises NotFound if there is no database, Damaged, Unreadable, and the Runner's errors.
     """
     for left in reversed(range(TRIES)):
-        size, written, least = _look(runner, sudo, folder)
+        size, written = _look(runner, sudo, folder)
         pages = RemotePages(runner, sudo, f"{folder}/member/snap/db", size)
         try:
-            return OnDisk(position(pages), size, written, least)
+            return OnDisk(position(pages), size, written)
         except Overtaken as exc:
             if not left:
                 raise Unreadable(
@@ -77,7 +71,7 @@ def read_position(runner: Runner, sudo: Sequence[str], folder: str) -> OnDisk:
     raise AssertionError("unreachable")
 
 
-def _look(runner: Runner, sudo: Sequence[str], folder: str) -> tuple[int, float, int]:
+def _look(runner: Runner, sudo: Sequence[str], folder: str) -> tuple[int, float]:
     done = runner.run((*sudo, "sh", "-c", _LOOK, "etcdtui-database", folder), timeout=TIMEOUT)
     output = done.out()
     if not done.ok or not output.startswith("etcdtui database\n") or not output.endswith("end\n"):
@@ -87,8 +81,4 @@ def _look(runner: Runner, sudo: Sequence[str], folder: str) -> tuple[int, float,
     database = _DB.search(output)
     if database is None:
         raise NotFound(f"There is no database of etcd in {folder} on {runner.host}.")
-    return (
-        int(database[1]),
-        float(database[2]),
-        max((int(term, 16) for term in _SNAP.findall(output)), default=0),
-    )
+    return int(database[1]), float(database[2])

@@ -17,7 +17,8 @@ import paramiko
 from etcdtui.config.clusters import Host, SshOptions
 from etcdtui.lab.hosts.certificates import ssh_key, write_private
 from etcdtui.remote.ssh.config import SshTarget, resolve
-from etcdtui.remote.ssh.runner import Limits, SshRunner
+from etcdtui.remote.ssh.connection import Limits
+from etcdtui.remote.ssh.runner import SshRunner
 from tests.waiting import GIVE_UP, until
 
 SSHD = shutil.which("sshd", path="/usr/sbin:/usr/local/sbin:" + os.environ.get("PATH", ""))

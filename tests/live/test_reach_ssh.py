@@ -44,7 +44,8 @@ from etcdtui.errors import (
 from etcdtui.remote.ping import Ping
 from etcdtui.remote.ssh import known_hosts
 from etcdtui.remote.ssh.channel import SshStream
-from etcdtui.remote.ssh.runner import SshRunner, resolve
+from etcdtui.remote.ssh.config import resolve
+from etcdtui.remote.ssh.runner import SshRunner
 from etcdtui.remote.ssh.ssh_config import read_settings
 from tests.waiting import GIVE_UP, soon, until
 

@@ -16,7 +16,8 @@ from reach_sshd import PATIENT, SSHD, Sshd, make_key, me, stopping
 
 from etcdtui.config.clusters import Host, SshOptions
 from etcdtui.errors import AuthFailed, HostKeyChanged, HostKeyUnknown
-from etcdtui.remote.ssh.runner import SshRunner, resolve
+from etcdtui.remote.ssh.config import resolve
+from etcdtui.remote.ssh.runner import SshRunner
 from etcdtui.remote.ssh.ssh_config import read_settings
 from tests.waiting import GIVE_UP
 

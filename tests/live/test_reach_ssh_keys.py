@@ -14,8 +14,9 @@ from security_key import SecurityKeyAgent, security_key_file
 
 from etcdtui.config.clusters import Host, SshOptions
 from etcdtui.errors import AuthFailed, HostKeyChanged, HostKeyUnknown, Unreachable
+from etcdtui.remote.ssh.config import resolve
 from etcdtui.remote.ssh.keys import _private
-from etcdtui.remote.ssh.runner import SshRunner, resolve
+from etcdtui.remote.ssh.runner import SshRunner
 from etcdtui.remote.ssh.ssh_config import read_settings
 from tests.live.test_reach_ssh import add, agent  # noqa: F401
 from tests.waiting import GIVE_UP

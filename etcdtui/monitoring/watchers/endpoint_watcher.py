@@ -13,7 +13,8 @@ from dataclasses import replace
 from etcdtui.errors import EtcdTuiError, TimedOut, TlsFailed, UnexpectedOutput, Unreachable
 from etcdtui.etcd import gateway_api as gateway
 from etcdtui.etcd import metrics
-from etcdtui.etcd.gateway_api import GatewayError, NoGateway
+from etcdtui.etcd.gateway_api import GatewayError
+from etcdtui.etcd.http1 import NoGateway
 from etcdtui.model.cluster.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.view import EndpointView, Transport
 from etcdtui.model.members import EndpointStatus, MemberList

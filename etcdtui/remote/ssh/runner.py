@@ -11,11 +11,9 @@ from etcdtui.remote import command_wrapping as wrap
 from etcdtui.remote.output_capture import MOMENT, OUTPUT_LIMIT, Capture, slow
 from etcdtui.remote.runner import Completed
 from etcdtui.remote.ssh.channel import Broken, Exec, NoSession, SshStream
-from etcdtui.remote.ssh.config import SshTarget, resolve
+from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.connection import Limits, Link, connect
 from etcdtui.remote.ssh.pool import Pool
-
-__all__ = ["Limits", "SshRunner", "SshTarget", "resolve"]
 
 RUN_WINDOW = 2 * 1024 * 1024
 STREAM_WINDOW = 8 * 1024 * 1024

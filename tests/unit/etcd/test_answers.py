@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 
 from etcdtui.errors import EtcdTuiError, UnexpectedOutput
 from etcdtui.etcd import etcdctl_output as answers
+from etcdtui.etcd.stderr_causes import explain, last_words
 from etcdtui.model.problems import Fault
 from tests.recorded import NASTY, VERSIONS, recorded
 
@@ -85,7 +86,7 @@ class TestRealOutputs:
     def test_etcdctl_hides_the_cause_and_we_find_it(
         self, version: str, case: str, fault: Fault, words: str
     ) -> None:
-        problem = answers.explain(recorded("tls", version, case).stderr)
+        problem = explain(recorded("tls", version, case).stderr)
         assert problem is not None
         if version.startswith("3.4") and case in ("foreign-client", "expired-client"):
             # It tells nothing but a closed connection.
@@ -94,7 +95,7 @@ class TestRealOutputs:
             assert problem.fault is fault and words in problem.message
 
     def test_refused(self, version: str) -> None:
-        problem = answers.explain(recorded("refused", version, "status").stderr)
+        problem = explain(recorded("refused", version, "status").stderr)
         assert problem is not None and problem.fault is Fault.REFUSED
 
 
@@ -113,13 +114,13 @@ class TestRealOutputs:
     ],
 )
 def test_openssl_tells_the_cause(case: str, fault: Fault, words: str) -> None:
-    problem = answers.explain(recorded("openssl", "3.5.1", case).stderr)
+    problem = explain(recorded("openssl", "3.5.1", case).stderr)
     assert problem is not None and problem.fault is fault and words in problem.message
     assert "error:0" not in problem.message
 
 
 def test_a_good_handshake_has_no_cause() -> None:
-    assert answers.explain(recorded("openssl", "3.5.1", "good").stderr) is None
+    assert explain(recorded("openssl", "3.5.1", "good").stderr) is None
 
 
 @pytest.mark.parametrize(
@@ -149,26 +150,26 @@ def test_a_good_handshake_has_no_cause() -> None:
     ],
 )
 def test_causes(said: str, fault: Fault) -> None:
-    problem = answers.explain(said)
+    problem = explain(said)
     assert problem is not None and problem.fault is fault and "\n" not in problem.message
 
 
 def test_the_deeper_cause_wins_over_the_deadline() -> None:
     said = 'Error: context deadline exceeded\n{"level":"warn","error":"x509: certificate has expired"}\n{odd'
-    problem = answers.explain(said)
+    problem = explain(said)
     assert problem is not None and problem.fault is Fault.TLS
 
 
 @given(st.text(max_size=300))
 def test_explain_takes_anything(said: str) -> None:
-    problem = answers.explain(said)
+    problem = explain(said)
     assert problem is None or problem.message
-    assert len(answers.last_words(said)) <= 200
+    assert len(last_words(said)) <= 200
 
 
 @pytest.mark.parametrize("said", NASTY)
 def test_explain_cleans(said: str) -> None:
-    problem = answers.explain(f"{said} connection refused")
+    problem = explain(f"{said} connection refused")
     assert problem is not None and "\x1b" not in problem.message and len(problem.message) < 300
 
 

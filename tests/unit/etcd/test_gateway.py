@@ -11,7 +11,8 @@ from hypothesis import strategies as st
 
 from etcdtui.errors import EtcdTuiError, UnexpectedOutput
 from etcdtui.etcd import gateway_api as gateway
-from etcdtui.etcd.gateway_api import GatewayError, NoGateway, Request, Response, ResponseParser, encode
+from etcdtui.etcd.gateway_api import GatewayError
+from etcdtui.etcd.http1 import NoGateway, Request, Response, ResponseParser, encode
 from etcdtui.model.problems import Fault
 from tests.recorded import NASTY, VERSIONS, recorded
 

@@ -9,7 +9,7 @@ from typing import Any, cast
 import pytest
 
 from etcdtui.errors import ConnectionRefused, EtcdTuiError, TimedOut
-from etcdtui.etcd.gateway_api import NoGateway, Request, ResponseParser
+from etcdtui.etcd.http1 import NoGateway, Request, ResponseParser
 from etcdtui.model.cluster.view import EndpointView, Transport
 from etcdtui.model.members import MemberList
 from etcdtui.model.problems import Fault

@@ -27,7 +27,8 @@ from etcdtui.errors import (
 )
 from etcdtui.etcd import gateway_api as gateway
 from etcdtui.etcd.commands import openssl_pipe
-from etcdtui.etcd.gateway_api import GatewayError, NoGateway
+from etcdtui.etcd.gateway_api import GatewayError
+from etcdtui.etcd.http1 import NoGateway
 from etcdtui.remote.command_wrapping import ending_with_stdin
 from etcdtui.remote.etcd_pipe import GatewayPipe, PipeResponse
 from etcdtui.remote.local import LocalRunner

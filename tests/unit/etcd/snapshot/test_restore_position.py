@@ -59,12 +59,11 @@ def test_over_a_runner_only_pages_are_read_never_the_file(database: Path) -> Non
     path = database / "member" / "snap" / "db"
     with path.open("r+b") as file:
         file.truncate(256 << 20)  # as bbolt grows its file: what lies behind the last page is nothing
-    (path.parent / "000000000000002a-00000000000186a1.snap").write_bytes(b"")
     runner = Counting()
     found = read_position(runner, (), str(database))
     with PagedFile(path) as local:
         assert found.position == position(local)
-    assert found.size == 256 << 20 and found.least_term == 0x2A
+    assert found.size == 256 << 20
     assert abs(found.written - path.stat().st_mtime) <= 1
     assert runner.bytes < 200_000
 
