@@ -54,6 +54,7 @@ class Cluster:
         clock: Callable[[], float] = time.time,
     ) -> None:
         self.config = config
+        self.name, self.colour, self.read_only = config.name, config.colour, config.read_only
         self.backup_locations = locations or open_backup_locations(config.name, config.backups, config.stores)
         self._clock = clock
         self._log = CommandLog(clock)
@@ -66,18 +67,6 @@ class Cluster:
         memory = Memory(path_of(state, config.name))
         self._watched = WatchList(config, self._state, memory, self._ways, self._places, explain_lock)
         self._selector = self._watched.selector
-
-    @property
-    def name(self) -> str:
-        return self.config.name
-
-    @property
-    def colour(self) -> str:
-        return self.config.colour
-
-    @property
-    def read_only(self) -> bool:
-        return self.config.read_only
 
     def start(self, on_change: Callable[[], None] = lambda: None) -> None:
         """Start watching. Returns at once; ``on_change`` is called from other threads."""

@@ -106,10 +106,7 @@ class LoggedRunner:
     def __init__(self, inner: Runner, log: CommandLog) -> None:
         self._inner = inner
         self._log = log
-
-    @property
-    def host(self) -> str:
-        return self._inner.host
+        self.host = inner.host
 
     def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> Completed:
         number = self._log.began(self.host, argv)

@@ -3,22 +3,19 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from etcdtui.config.clusters import ClusterConfig, Host, SshOptions
-from etcdtui.errors import ConfigError, EtcdTuiError, Unreachable
+from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.command_log import CommandLog, LoggedRunner
 from etcdtui.monitoring.connections import ApiWay, Connect, is_local
 from etcdtui.monitoring.discovery import loopback
 from etcdtui.monitoring.host_way import HostWay, Node
 from etcdtui.openshift import etcd_pod
-from etcdtui.remote.runner import Completed, Runner, Stream
-
-if TYPE_CHECKING:
-    from etcdtui.remote.kubernetes.node_runner import NodeRunner
+from etcdtui.remote.kubernetes.node_runner import NodeRunner
+from etcdtui.remote.runner import Runner
 
 
 class HostWays:
@@ -48,7 +45,8 @@ class HostWays:
         def node() -> str:
             return node_of(host, self._view())
 
-        api = LoggedNode(_Late(host, node, self._api), self._log) if by_api else None
+        jobs = host.layout.at(host.layout.jobs)
+        api = LoggedNode(NodeRunner(host.name, node, jobs, self._api.get), self._log) if by_api else None
         way = HostWay(host.layout, lambda: etcd_pod.pod_on(node()), ssh, api)
         with self._lock:
             self._ways[host.name] = way
@@ -121,46 +119,3 @@ class LoggedNode(LoggedRunner):
     def __init__(self, node: Node, log: CommandLog) -> None:
         super().__init__(node, log)
         self.allow, self.withdraw = node.allow, node.withdraw
-
-
-class _Late:
-    """A ``NodeRunner`` created on first use, because kubernetes is slow to import."""
-
-    def __init__(self, host: Host, node: Callable[[], str], api: ApiWay) -> None:
-        self.host, self._node, self._api = host.name, node, api
-        self._jobs = host.layout.at(host.layout.jobs)
-        self._lock = threading.Lock()
-        self._runner: NodeRunner | None = None
-        self._closed = False
-
-    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> Completed:
-        return self._made().run(argv, timeout=timeout, stdin=stdin)
-
-    def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> Stream:
-        return self._made().stream(argv, timeout=timeout, bulk=bulk)
-
-    def reconnect(self) -> None:
-        """Nothing to reset: failed connections cause no pause here."""
-
-    def close(self) -> None:
-        with self._lock:
-            self._closed = True
-        if self._runner is not None:
-            self._runner.close()
-
-    def allow(self) -> None:
-        self._made().allow()
-
-    def withdraw(self) -> None:
-        if self._runner is not None:
-            self._runner.withdraw()
-
-    def _made(self) -> NodeRunner:
-        with self._lock:
-            if self._closed:
-                raise Unreachable(f"Nothing was asked of {self.host}: etcdtui let go of that host.")
-            if self._runner is None:
-                from etcdtui.remote.kubernetes.node_runner import NodeRunner
-
-                self._runner = NodeRunner(self.host, self._node, self._jobs, self._api.get)
-            return self._runner

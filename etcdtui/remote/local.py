@@ -19,14 +19,10 @@ class LocalRunner:
     """All methods may be called from any thread."""
 
     def __init__(self, host: str = "localhost") -> None:
-        self._host = host
+        self.host = host
         self._lock = threading.Lock()
         self._closed = False
         self._running: set[Process] = set()
-
-    @property
-    def host(self) -> str:
-        return self._host
 
     def run(
         self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"", limit: int = OUTPUT_LIMIT
@@ -41,10 +37,10 @@ class LocalRunner:
         if wrap.split_sudo(argv)[0]:
             # Only a process inside sudo can end what sudo started; and sudo prints messages of its own.
             command = wrap.framed(wrap.bounded(argv, timeout, _has_timeout()))
-        capture = Capture(self._host, tuple(argv), limit)
+        capture = Capture(self.host, tuple(argv), limit)
         rest = memoryview(stdin)
         with self._start(command) as process:
-            late = slow(self._host, argv, timeout)
+            late = slow(self.host, argv, timeout)
             rest = process.feed(rest)
             if not len(rest):
                 process.end_input()
@@ -68,7 +64,7 @@ class LocalRunner:
 
     def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> LocalStream:
         by_sudo = bool(wrap.split_sudo(argv)[0])
-        return LocalStream(self._start(wrap.framed(argv) if by_sudo else argv), self._host, marked=by_sudo)
+        return LocalStream(self._start(wrap.framed(argv) if by_sudo else argv), self.host, marked=by_sudo)
 
     def reconnect(self) -> None:
         """Nothing to reset: there is no connection."""
@@ -92,7 +88,7 @@ class LocalRunner:
                 words = ("sh", "-c", 'echo "$1" >&2; exit "$2"', "sh", f"{argv[0]}: {exc.strerror}", code)
                 process = Process(words, self._forget)
             except OSError as exc:
-                raise Unreachable(f"{self._host} cannot start {short(argv)}: {exc.strerror or exc}.") from exc
+                raise Unreachable(f"{self.host} cannot start {short(argv)}: {exc.strerror or exc}.") from exc
             self._running.add(process)
             return process
 
@@ -101,7 +97,7 @@ class LocalRunner:
             self._running.discard(process)
 
     def _gone(self) -> Unreachable:
-        return Unreachable(f"A command on {self._host} was ended: etcdtui let go of that host.")
+        return Unreachable(f"A command on {self.host} was ended: etcdtui let go of that host.")
 
 
 @functools.cache

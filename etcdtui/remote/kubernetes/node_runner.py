@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, TypeVar
 from etcdtui.errors import NotFound, Unreachable
 from etcdtui.openshift import etcd_pod
 from etcdtui.remote.command_wrapping import split_sudo
-from etcdtui.remote.kubernetes.debug_pod import DebugPod
-from etcdtui.remote.kubernetes.exec import Container, Exec
-from etcdtui.remote.kubernetes.pod_runner import PodRunner
 from etcdtui.remote.runner import Completed
 
-if TYPE_CHECKING:
+if TYPE_CHECKING:  # kubernetes is slow to import, and not needed where SSH works
     from etcdtui.remote.kubernetes.api import Api
+    from etcdtui.remote.kubernetes.debug_pod import DebugPod
+    from etcdtui.remote.kubernetes.exec import Exec
+    from etcdtui.remote.kubernetes.pod_runner import PodRunner
 
 T = TypeVar("T")
 
@@ -28,21 +28,20 @@ class NodeRunner:
     """
 
     def __init__(self, host: str, node: Callable[[], str], jobs: str, api: Callable[[], Api]) -> None:
-        self._host, self._node, self._jobs, self._api = host, node, jobs, api
+        self.host, self._node, self._jobs, self._api = host, node, jobs, api
         self._debug: DebugPod | None = None
         self._lock = threading.Lock()
         self._pods: dict[str, PodRunner] = {}
         self._closed = False
 
-    @property
-    def host(self) -> str:
-        return self._host
-
     def allow(self) -> None:
         """Allow commands on the host itself; the first one creates a debug pod."""
+        from etcdtui.remote.kubernetes.debug_pod import DebugPod
+
         with self._lock:
+            self._refuse_closed()
             if self._debug is None:
-                self._debug = DebugPod(self._host, self._node(), self._jobs, self._api)
+                self._debug = DebugPod(self.host, self._node(), self._jobs, self._api)
 
     def withdraw(self) -> None:
         """Delete the debug pod and allow no other. Raises as ``Api.delete``."""
@@ -84,7 +83,7 @@ class NodeRunner:
             debug = self._debug
         if debug is None:
             raise Unreachable(
-                f"{self._host} is reached through the API alone: nothing is run on the host itself.",
+                f"{self.host} is reached through the API alone: nothing is run on the host itself.",
                 "What needs the host makes a debug pod there, and says so in its plan; or make SSH work.",
             )
         # The debug pod runs as root: sudo would only ask for a terminal or a password.
@@ -95,14 +94,17 @@ class NodeRunner:
             return act(debug.runner(), command)
 
     def _etcd(self, pod: str) -> PodRunner:
+        from etcdtui.remote.kubernetes.exec import Container
+        from etcdtui.remote.kubernetes.pod_runner import PodRunner
+
         with self._lock:
             self._refuse_closed()
             if pod not in self._pods:
-                container = Container(self._host, etcd_pod.NAMESPACE, pod, etcd_pod.CONTAINER)
+                container = Container(self.host, etcd_pod.NAMESPACE, pod, etcd_pod.CONTAINER)
                 self._pods[pod] = PodRunner(container, self._api)
             return self._pods[pod]
 
     def _refuse_closed(self) -> None:
         """Refuse connections after ``close``: they would never be closed."""
         if self._closed:
-            raise Unreachable(f"Nothing was asked of {self._host}: etcdtui let go of that host.")
+            raise Unreachable(f"Nothing was asked of {self.host}: etcdtui let go of that host.")
