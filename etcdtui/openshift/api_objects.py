@@ -321,8 +321,8 @@ def _update(annotations: Mapping[str, Any]) -> NodeUpdate:
 
 def _pod(pod: Mapping[str, Any], name: str) -> PodFacts:
     spec, status = dict_at(pod, "spec"), _status(pod)
-    statuses = list(dicts_at(status, "containerStatuses"))
-    containers = len(list(dicts_at(spec, "containers"))) or len(statuses)
+    statuses = dicts_at(status, "containerStatuses")
+    containers = len(dicts_at(spec, "containers")) or len(statuses)
     waiting = ""
     for container in statuses:
         state = dict_at(container, "state")

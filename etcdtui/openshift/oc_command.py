@@ -73,14 +73,8 @@ def command(
         case "delete":
             return ("oc", "delete", known.kind, *where, known.name, "--wait=false", *tried)
         case "create" | "replace":
-            return (
-                "oc",
-                verb,
-                *where,
-                "-f",
-                f"{known.name or text_at(body, 'metadata', 'name') or 'new'}.yaml",
-                *tried,
-            )
+            name = known.name or text_at(body, "metadata", "name") or "new"
+            return ("oc", verb, *where, "-f", f"{name}.yaml", *tried)
         case "get":
             return ("oc", "get", str(known), *where, "-o", "json")
 

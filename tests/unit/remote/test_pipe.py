@@ -28,7 +28,7 @@ from etcdtui.errors import (
 from etcdtui.etcd import gateway_api as gateway
 from etcdtui.etcd.commands import openssl_pipe
 from etcdtui.etcd.gateway_api import GatewayError
-from etcdtui.etcd.http1 import NoGateway
+from etcdtui.etcd.http1 import NoGateway, ResponseParser
 from etcdtui.remote.command_wrapping import ending_with_stdin
 from etcdtui.remote.etcd_pipe import GatewayPipe, PipeResponse
 from etcdtui.remote.local import LocalRunner
@@ -369,7 +369,7 @@ def test_command_letters_are_data(cluster: Trio, runner: LocalRunner, letter: by
         stream.send(letter + b"\n" + b"x" * 38, GIVE_UP)
         time.sleep(0.3)
         stream.send(b"GET /version HTTP/1.1\r\nHost: x\r\n\r\n", GIVE_UP)
-        parser, found = gateway.ResponseParser(), []
+        parser, found = ResponseParser(), []
         while len(found) < 2:
             found += parser.feed(stream.receive(GIVE_UP))
         assert [response.status for response in found] == [400, 200]
