@@ -1,4 +1,4 @@
-"""Actions of the app that commands and keys run. Those of one subject are in its ``navigation.py``."""
+"""Actions of the app that commands and keys run. Those of one subject are in the base classes."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from etcdtui.ui.backups.navigation import BackupActions
 from etcdtui.ui.commands import COMMANDS, Command
 from etcdtui.ui.dialogs.host_key_prompt import HostKeys
 from etcdtui.ui.journal.navigation import JournalActions
-from etcdtui.ui.members.navigation import MemberActions
+from etcdtui.ui.member_actions import MemberActions
 from etcdtui.ui.procedure.guard_debt import GuardReminders
 from etcdtui.ui.read_only import explain
 from etcdtui.ui.restore.navigation import RestoreActions
