@@ -28,7 +28,7 @@ from etcdtui.errors import (
 from etcdtui.etcd import gateway_api as gateway
 from etcdtui.etcd.commands import openssl_pipe
 from etcdtui.etcd.gateway_api import GatewayError
-from etcdtui.etcd.http1 import NoGateway, ResponseParser
+from etcdtui.etcd.http1 import NoGateway, Request, ResponseParser
 from etcdtui.remote.command_wrapping import ending_with_stdin
 from etcdtui.remote.etcd_pipe import GatewayPipe, PipeResponse
 from etcdtui.remote.local import LocalRunner
@@ -476,7 +476,7 @@ def test_nothing_is_left_of_a_handshake_that_hangs(cluster: Trio, way: str, tmp_
 @pytest.mark.live
 def test_a_wrong_path_is_an_error_of_etcds(cluster: Trio, runner: LocalRunner) -> None:
     pipe = GatewayPipe(runner, argv_of(cluster), cluster.endpoints[0])
-    (answer,) = pipe.ask([gateway.Request("POST", "/v3/kv/range", b"{}")], GIVE_UP)
+    (answer,) = pipe.ask([Request("POST", "/v3/kv/range", b"{}")], GIVE_UP)
     with pytest.raises(GatewayError, match="key is not provided"):
         gateway.check_read(answer.response)
     pipe.close()
