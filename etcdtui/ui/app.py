@@ -8,15 +8,18 @@ import sys
 import time
 from collections.abc import Callable
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import Any, ClassVar
 
 from textual import events, on
 from textual.await_complete import AwaitComplete
+from textual.driver import Driver
 from textual.screen import ModalScreen, Screen
 from textual.widgets import Input
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.health import ClusterHealth, judge
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.finding import Finding
 from etcdtui.text import clean_lines
 from etcdtui.ui.actions import CommandProvider, VerbActions
 from etcdtui.ui.background import CallEnded, close_within
@@ -43,14 +46,6 @@ from etcdtui.ui.screen_state import ScreenState, ShowsState
 from etcdtui.ui.theme import CALM
 from etcdtui.ui.widgets.key_debounce import DebouncedDialog
 from etcdtui.ui.widgets.type_ahead import TypedAhead
-
-if TYPE_CHECKING:
-    from textual.driver import Driver
-
-    from etcdtui.model.cluster.health import ClusterHealth
-    from etcdtui.model.cluster.view import ClusterView
-    from etcdtui.model.findings.finding import Finding
-
 
 GATHER = 0.08  # seconds to wait for further news, because members answer one after another
 SHORTEST = 0.25  # minimum seconds between two updates of the screen

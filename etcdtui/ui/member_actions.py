@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
 
 from textual import on
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.health import MemberHealth
+from etcdtui.model.cluster.probe import Probe
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.text import clean
 from etcdtui.ui import requests
@@ -21,9 +21,6 @@ from etcdtui.ui.documents.document import DocumentScreen
 from etcdtui.ui.members.marks import Marks, marks_document, waiting
 from etcdtui.ui.messages import ReplaceWanted
 from etcdtui.ui.procedure.controller import Control
-
-if TYPE_CHECKING:
-    from etcdtui.model.cluster.probe import Probe
 
 
 class MemberActions(BaseApp):

@@ -13,7 +13,6 @@ from collections import defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from etcdtui.config.clusters import Host
 from etcdtui.errors import CommandFailed, EtcdTuiError, Forbidden, NotFound, UnexpectedOutput
@@ -36,11 +35,8 @@ from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.openshift.host.backup_manifests import AT_ONCE, manifests_script, parse_manifests
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.runner import Runner
-from etcdtui.stores.base import StoreFault
-
-if TYPE_CHECKING:
-    from etcdtui.stores.backup_locations import BackupLocations
-    from etcdtui.stores.base import Store
+from etcdtui.stores.backup_locations import BackupLocations
+from etcdtui.stores.base import Store, StoreFault
 
 SHOW_EVERY = 2.0  # seconds between updates of the view while manifests are being read
 READ_TIMEOUT = 12.0  # seconds for one batch of manifests from a host

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from textual import events, on
 from textual.app import ComposeResult
-from textual.binding import BindingType
+from textual.binding import ActiveBinding, BindingType
 from textual.containers import Container
 from textual.widget import Widget
 from textual.widgets import Input
@@ -36,9 +36,6 @@ from etcdtui.ui.widgets.bar import Bar, Builder
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.footer import KeyLine
 from etcdtui.ui.widgets.table import Table
-
-if TYPE_CHECKING:
-    from textual.binding import ActiveBinding
 
 
 class DashboardScreen(BaseScreen):

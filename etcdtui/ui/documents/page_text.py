@@ -6,21 +6,18 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import zip_longest
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from markdown_it import MarkdownIt
 from markdown_it.tree import SyntaxTreeNode
 from textual.content import Content
+from textual.css.styles import RulesMap
 from textual.message import Message
+from textual.selection import Selection
+from textual.strip import Strip
 from textual.style import Style
-from textual.visual import Visual
+from textual.visual import RenderOptions, Visual
 from textual.widgets import Static
-
-if TYPE_CHECKING:
-    from textual.css.styles import RulesMap
-    from textual.selection import Selection
-    from textual.strip import Strip
-    from textual.visual import RenderOptions
 
 LEAST = 20  # cells; a page on a narrower screen is cut off
 GAP = 3  # cells between the columns of a table

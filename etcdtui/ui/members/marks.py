@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from typing import TYPE_CHECKING
 
+from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.replace.judgement import Judgement, Standing
 from etcdtui.text import clean, listed
@@ -12,9 +12,6 @@ from etcdtui.ui.documents.document import Document
 from etcdtui.ui.read_only import HOW
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, wrap
 from etcdtui.ui.screen_state import Mark, ScreenState
-
-if TYPE_CHECKING:
-    from etcdtui.model.cluster.probe import Probe
 
 SIGN = "x"  # before a marked member's name
 NAME = 60  # longest name, in characters

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from textual import on
 from textual.app import ComposeResult
-from textual.binding import BindingType
+from textual.binding import ActiveBinding, BindingType
 from textual.widgets import Input
 
 from etcdtui.procedures.engine.phases import Phase
@@ -28,10 +28,6 @@ from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.item_list import Listing
 from etcdtui.ui.widgets.key_debounce import SETTLE
 from etcdtui.ui.widgets.text_view import Lines
-
-if TYPE_CHECKING:
-    from textual.binding import ActiveBinding
-
 
 NEW_PLAN = "This plan has just come up. Read it, then press enter."
 NEW_QUESTION = "The checks have just ended. Read what they found, then press enter."

@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 import sys
-from typing import TYPE_CHECKING
 
 from rich.cells import get_character_cell_size
-
-if TYPE_CHECKING:
-    from textual.driver import Driver
+from textual.driver import Driver
 
 _SIGNS = {
     "●": "*", "○": "o", "✓": "v", "✗": "x", "▲": "!", "⏸": "=", "▸": ">", "×": "x", "◆": "+", "◌": ".",

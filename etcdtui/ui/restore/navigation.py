@@ -2,21 +2,17 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from textual import on
 
+from etcdtui.errors import EtcdTuiError
+from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.ui import requests
 from etcdtui.ui.background import in_background
 from etcdtui.ui.base import BaseApp
 from etcdtui.ui.messages import UndoWanted
 from etcdtui.ui.procedure.controller import Control
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from etcdtui.errors import EtcdTuiError
-    from etcdtui.procedures.journal.reader import RunRecord
 
 
 class RestoreActions(BaseApp):
