@@ -110,14 +110,11 @@ class Landing:
             try:
                 if not stat.S_ISREG(os.fstat(fd).st_mode):
                     raise NotAllowed(f"{self.part} is no ordinary file.", "Look at it and take it away.")
-                try:
-                    fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                except BlockingIOError as exc:
+                # On a share without locks the digest at the end is still verified.
+                if not _locked(fd):
                     raise NotAllowed(
                         f"Another etcdtui is just writing {self.part}.", "Let it finish, or stop it there."
-                    ) from exc
-                except OSError:
-                    pass  # some network shares do not support locks; the digest at the end is still verified
+                    )
                 # If it was renamed between opening and locking, the lock is not on the .part file.
                 with contextlib.suppress(FileNotFoundError):
                     if os.path.samestat(os.fstat(fd), os.stat(self.part, follow_symlinks=False)):

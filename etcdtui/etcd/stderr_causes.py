@@ -9,6 +9,7 @@ import json
 import re
 from dataclasses import dataclass
 
+from etcdtui import errors
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.text import clean, clean_lines
 
@@ -21,6 +22,14 @@ _WARNING = re.compile(
 _CLIENT = "Look at the dates and the authority of the client certificate on the host we speak through."
 _SERVER = "Look at the certificate files of that member: authority, dates, names."
 _CLOCK = "Compare the clocks of the hosts, then the dates of the certificates."
+_ERRORS: dict[Fault, type[errors.EtcdTuiError]] = {
+    Fault.REFUSED: errors.ConnectionRefused,
+    Fault.DROPPED: errors.Dropped,
+    Fault.SILENT: errors.TimedOut,
+    Fault.TLS: errors.TlsFailed,
+    Fault.LOGIN: errors.SudoRefused,
+    Fault.NO_TOOLS: errors.CommandFailed,
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -148,6 +157,11 @@ def explain(stderr: str) -> Problem | None:
                 words = f"{cause.sentence} ({_shortened(line)})" if cause.quote else cause.sentence
                 return Problem(cause.fault, words, cause.hint, cause.of_asker)
     return None
+
+
+def choose_error(problem: Problem) -> type[errors.EtcdTuiError]:
+    """The kind of error to raise for a cause that ``explain`` found."""
+    return errors.OwnCertificateFailed if problem.of_asker else _ERRORS.get(problem.fault, errors.Unreachable)
 
 
 def last_words(stderr: str, limit: int = 200) -> str:

@@ -6,35 +6,17 @@ from dataclasses import dataclass
 
 from etcdtui.errors import (
     CommandFailed,
-    ConnectionRefused,
-    Dropped,
-    EtcdTuiError,
-    OwnCertificateFailed,
-    SudoRefused,
     TimedOut,
-    TlsFailed,
     UnexpectedOutput,
-    Unreachable,
 )
 from etcdtui.etcd import commands
 from etcdtui.etcd import etcdctl_output as answers
-from etcdtui.etcd.stderr_causes import explain
+from etcdtui.etcd.stderr_causes import choose_error, explain
 from etcdtui.model.members import EndpointStatus, MemberList
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.monitoring.query_host import QueryHost
 
 TIMEOUT = 8.0  # seconds; etcdctl gives up after its own two for each command
-
-
-_KINDS: dict[Fault, type[EtcdTuiError]] = {
-    Fault.REFUSED: ConnectionRefused,
-    Fault.DROPPED: Dropped,
-    Fault.SILENT: TimedOut,
-    Fault.NO_QUORUM_READ: TimedOut,  # "context deadline exceeded", without a more precise cause beside it
-    Fault.TLS: TlsFailed,
-    Fault.LOGIN: SudoRefused,
-    Fault.NO_TOOLS: CommandFailed,
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,9 +38,9 @@ def ask_etcdctl(query_host: QueryHost, url: str) -> EtcdctlReading:
     status = statuses.get(url)
     if status is None:
         cause = explain(completed.err())
-        kind = _KINDS.get(cause.fault, Unreachable) if cause else CommandFailed
-        if cause and cause.of_asker:
-            kind = OwnCertificateFailed
+        kind = choose_error(cause) if cause else CommandFailed
+        if cause and cause.fault is Fault.NO_QUORUM_READ:  # "context deadline exceeded", and nothing else
+            kind = TimedOut
         raise kind(
             f"etcdctl on {query_host.host} got no status from {url}: "
             f"{cause.message if cause else 'no reason given'}.",

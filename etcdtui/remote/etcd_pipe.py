@@ -14,18 +14,14 @@ from dataclasses import dataclass
 
 from etcdtui.errors import (
     CommandFailed,
-    ConnectionRefused,
     Dropped,
     EtcdTuiError,
-    OwnCertificateFailed,
-    SudoRefused,
     TimedOut,
-    TlsFailed,
     UnexpectedOutput,
     Unreachable,
 )
 from etcdtui.etcd.http1 import NoGateway, Request, Response, ResponseParser, encode
-from etcdtui.etcd.stderr_causes import explain, last_words
+from etcdtui.etcd.stderr_causes import choose_error, explain, last_words
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.remote.command_wrapping import ending_with_stdin
 from etcdtui.remote.runner import Runner, Stream
@@ -239,26 +235,9 @@ class GatewayPipe:
         return Dropped(f"{self._label} closed the connection{why}.")
 
     def _error(self, problem: Problem, stderr: str, status: int | None) -> EtcdTuiError:
-        message = f"{self._label}: {problem.message}."
-        match problem.fault:
-            case Fault.REFUSED:
-                return ConnectionRefused(message, problem.hint)
-            case Fault.DROPPED:
-                return Dropped(message, problem.hint)
-            case Fault.SILENT:
-                return TimedOut(message, problem.hint)
-            case Fault.TLS:
-                failed = OwnCertificateFailed if problem.of_asker else TlsFailed
-                return failed(message, problem.hint)
-            case Fault.LOGIN:
-                return SudoRefused(f"On {self._host} {problem.message}.", problem.hint)
-            case Fault.NO_TOOLS:
-                return CommandFailed(
-                    f"On {self._host} {problem.message}.",
-                    problem.hint,
-                    argv=self._argv,
-                    status=-1 if status is None else status,
-                    said=stderr[-2000:],
-                )
-            case _:
-                return Unreachable(message, problem.hint)
+        where = f"On {self._host}" if problem.fault in (Fault.LOGIN, Fault.NO_TOOLS) else f"{self._label}:"
+        message = f"{where} {problem.message}."
+        if problem.fault is Fault.NO_TOOLS:
+            code = -1 if status is None else status
+            return CommandFailed(message, problem.hint, argv=self._argv, status=code, said=stderr[-2000:])
+        return choose_error(problem)(message, problem.hint)
