@@ -68,6 +68,9 @@ def failed(cluster: str, now: float) -> str:
 
 def rehearsals(done: Sequence[Rehearsed]) -> str:
     """Results of rehearsals; one that could not run counts as failed."""
+    # A series must not appear twice: of files with one name, a failed one counts.
+    failed_last = sorted(done, key=lambda each: each.outcome.value != "ok")
+    done = list({(each.cluster, each.snapshot.name): each for each in failed_last}.values())
     return _lines(
         {
             metric: (

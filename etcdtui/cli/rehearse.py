@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 
 from etcdtui.cli.cluster import backup_folders, cluster_config
 from etcdtui.cli.options import Commands, Shared, local_path
-from etcdtui.errors import Cancelled, ConfigError
+from etcdtui.errors import Cancelled, ConfigError, EtcdTuiError
 from etcdtui.terminal_output import say
 from etcdtui.text import clean, listed
 
@@ -90,11 +90,14 @@ def rehearse(
     done: list[Rehearsed] = []
     stop = threading.Event()
     with _interruptible(stop):
-        for path, shown in _snapshots(what, places):
+        for path, shown, error in _snapshots(what, places):
             try:
-                result = rehearsal.rehearse(
-                    path, lambda: binaries.find(etcd_dir), _tell(as_json), stop.is_set
-                )
+                if error:
+                    result = rehearsal.reject(shown, error)
+                else:
+                    result = rehearsal.rehearse(
+                        path, lambda: binaries.find(etcd_dir), _tell(as_json), stop.is_set
+                    )
             except Cancelled as cancelled:
                 say(f"etcdtui: {clean(cancelled.message)}", sys.stderr)
                 return STOPPED
@@ -113,18 +116,25 @@ def rehearse(
     return NOT if NOT in codes else max(codes)
 
 
-def _snapshots(what: str, places: Callable[[], tuple[Sequence[Path], str]]) -> Iterator[tuple[Path, Path]]:
-    """Each snapshot, and its path for people: one from an archive exists until the next is taken."""
+def _snapshots(
+    what: str, places: Callable[[], tuple[Sequence[Path], str]]
+) -> Iterator[tuple[Path, Path, EtcdTuiError | None]]:
+    """Each snapshot, its path for people, and why it cannot be read. One from an archive exists until the
+    next is taken."""
     from etcdtui.stores.search import find, open_archive
 
     for named in find(str(last(*places())) if what == LAST else what, lambda: places()[0]):
-        with open_archive(named) as inside:
-            yield from ((each.snapshot, each.shown / each.snapshot.name) for each in inside if each.snapshot)
+        try:
+            with open_archive(named) as inside:
+                for each in inside:
+                    if each.snapshot:
+                        yield each.snapshot, each.shown / each.snapshot.name, each.refusal
+        except EtcdTuiError as error:
+            yield named.folder / named.file, named.shown / named.file, error
 
 
 def last(folders: Sequence[Path], cluster: str) -> Path:
     """The newest reliable backup of ``cluster``, or of any: verified, and not taken with --force."""
-    from etcdtui.errors import EtcdTuiError
     from etcdtui.model.backups.host_files import DIRTY
     from etcdtui.model.backups.manifest import SUFFIX, Manifest
     from etcdtui.procedures.backup.manifests import read

@@ -30,12 +30,13 @@ def register(commands: Commands, shared: Shared) -> None:
         description="Shows whether a restore is needed, what to do instead, and the plan.",
         codes="0 the plan is ready, 1 a risk must be accepted by typing, 2 no restore is possible",
     )
-    command.add_argument("--dry-run", action="store_true", help="show the plan; nothing runs")
+    command.add_argument("--dry-run", action="store_true", help="show the plan; the cluster is not changed")
     command.add_argument("--steps", action="store_true", help="show every step with its command, too")
     command.add_argument(
         "--backup",
         metavar="STAMP|PATH",
-        help="as etcdtui backups shows it, or a folder, archive or file to copy; else the newest verified",
+        help="as etcdtui backups shows it; else the newest verified. A PATH (folder, archive, file) is "
+        "copied into the local backup folder, even with --read-only",
     )
     command.add_argument("--host", metavar="NAME", help="run it there instead of on the best host")
     command.add_argument(
@@ -78,6 +79,7 @@ def dry_run(
 ) -> int:
     """Exit codes 0: the plan is ready; 1: a risk must be accepted by typing; 2: no plan, with the reason."""
     from etcdtui.cli.session import opened
+    from etcdtui.local_files import LocalFault
     from etcdtui.model.advice.restore import advise
     from etcdtui.procedures.backup.adopt import adopt
     from etcdtui.procedures.restore.plan import RestoreRequest
@@ -93,6 +95,8 @@ def dry_run(
                 say(fitted(copied, sys.stderr), sys.stderr)
         except EtcdTuiError as error:
             code = error.code if isinstance(error, NotAllowed) else Refusal.BAD_BACKUP
+            if isinstance(error, LocalFault) and error.full:
+                code = Refusal.DISK_FULL
             unusable = NotAllowed(error.message, error.hint, code=code)
         looked = operations.look_for_restore()
         advice = advise(looked.view, looked.survivors, looked.view.known_backups, looked.quorum_hosts)

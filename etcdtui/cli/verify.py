@@ -144,7 +144,10 @@ def _verified(named: Found, alone: bool, prove: Prove) -> Iterator[Verified]:
         with open_archive(named) as inside:
             # An archive without a backup may be a renamed second file; in a folder it is something else.
             for found in inside or ([named] if alone else []):
-                yield from _of_backup(found, prove)
+                if found.refusal:
+                    yield Verified(found.shown / found.file, None, str(found.refusal))
+                else:
+                    yield from _of_backup(found, prove)
     except EtcdTuiError as error:
         yield Verified(named.shown / named.file, False if isinstance(error, Damaged) else None, str(error))
 
@@ -179,7 +182,7 @@ def _proven(path: Path, manifest: Manifest | None, etcd_hash: bool) -> Verified:
     from etcdtui.etcd.snapshot.verify import prove
     from etcdtui.etcd.snapshot.verify_resources import prove_resources
     from etcdtui.model.backups.manifest_check import resources_against, snapshot_against
-    from etcdtui.model.backups.verification import bad_verdict
+    from etcdtui.model.backups.verification import FileKind, bad_verdict
     from etcdtui.procedures.backup.manifests import correct
 
     try:
@@ -190,10 +193,10 @@ def _proven(path: Path, manifest: Manifest | None, etcd_hash: bool) -> Verified:
         else:
             with _progress(lambda done, total: f"{size(done)} of {size(total)}", path) as progress:
                 proof = prove(path, progress=progress, etcd_hash=etcd_hash)
-            good = None if proof.unsealed else proof.good
+            good = proof.good if proof.kind is FileKind.SNAPSHOT or proof.failed else None
             each = Verified(path, good, proof.verdict, proof.sha256, proof.checks, proof.facts, proof.kind)
             against = [snapshot_against(manifest, proof)] if manifest else []
-            if against and against[0].ok and good and (correction := correct(path, proof)):
+            if against and against[0].ok and proof.good and (correction := correct(path, proof)):
                 against.append(replace(against[0], sentence=correction))
     except EtcdTuiError as error:
         return Verified(path, None, str(error))

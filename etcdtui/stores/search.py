@@ -21,8 +21,9 @@ from etcdtui.text import clean, grouped
 
 STAMP: Final = re.compile(r"\d{4}-\d\d-\d\d_\d{6}")
 ARCHIVES: Final = (".tar.gz", ".tgz", ".tar")
+PACKED: Final = (".zip", ".tar.zst", ".tar.xz", ".db.gz", ".db.zst", ".db.xz")  # reported, never unpacked
 DATABASE: Final = "db"  # etcd's own name for its file
-DEEPEST: Final = 4  # levels of folders below the named one
+DEEPEST: Final = 32  # levels of folders below the named one
 MOST: Final = 20_000  # folders that are searched
 
 
@@ -52,6 +53,26 @@ class Found:
         """Where its manifest is, if it has one."""
         return self.folder / manifest_name(self.backup) if self.backup else None
 
+    @property
+    def refusal(self) -> NotAllowed | None:
+        """Why it is not read, although it may be a backup."""
+        path = clean(str(self.shown / self.file))
+        if self.file.endswith(AGE):
+            stamp = STAMP.search(self.file)
+            return NotAllowed(
+                f"{path} is encrypted: what it holds cannot be found out from it.",
+                f"etcdtui fetch {stamp[0] if stamp else 'STAMP'} brings the backup from its store to this "
+                "machine, opens it and proves it. Or decrypt it with age -d.",
+                code=Refusal.ENCRYPTED,
+            )
+        if self.archive and self.shown != self.folder:
+            return NotAllowed(
+                f"{path} is an archive in an archive, and is not read.",
+                "Unpack the outer one, and name its folder.",
+                code=Refusal.OVER_LIMIT,
+            )
+        return None
+
 
 def find(what: str, folders: Callable[[], Sequence[Path]]) -> list[Found]:
     """The backups at the path ``what``, or those with that stamp in ``folders()``. Archives are not opened.
@@ -73,17 +94,15 @@ def find(what: str, folders: Callable[[], Sequence[Path]]) -> list[Found]:
             named = _list(path.parent, [path.name]) or [Found(path.parent, path.parent)]
             found = [replace(named[0], file=path.name)]
         elif what and path.is_dir():
-            found = _search(path, DEEPEST)
+            found = _search(path)
         elif STAMP.fullmatch(what):
             stamped = (file for folder in folders() for file in sorted(folder.glob(f"[!.]*/*_{what}*")))
             for place, files in groupby(stamped, lambda file: file.parent):
                 found += _list(place, (file.name for file in files))
-    if readable := {each.folder for each in found if not each.file.endswith(AGE)}:
-        # Encrypted files count where they are all that a folder has, unless any copy of a stamp will do.
-        spare = {each.folder for each in found} if STAMP.fullmatch(what) else readable
-        return [each for each in found if not (each.file.endswith(AGE) and each.folder in spare)]
-    if found:
-        raise _encrypted(found[0])
+    if readable := [each for each in found if not each.refusal]:
+        return readable if STAMP.fullmatch(what) else found  # of a stamp any copy will do
+    if found and (refusal := found[0].refusal):
+        raise refusal
     if STAMP.fullmatch(what):
         raise ConfigError(
             f"The files of {what} are not on this machine.",
@@ -91,16 +110,6 @@ def find(what: str, folders: Callable[[], Sequence[Path]]) -> list[Found]:
             "on a host, b in its details on the screen does.",
         )
     raise none_in(what)
-
-
-def _encrypted(found: Found) -> NotAllowed:
-    stamp = STAMP.search(found.file)
-    return NotAllowed(
-        f"{clean(str(found.snapshot))} is encrypted: what it holds cannot be found out from it.",
-        f"etcdtui fetch {stamp[0] if stamp else 'STAMP'} brings the backup from its store to this machine, "
-        "opens it and proves it.",
-        code=Refusal.ENCRYPTED,
-    )
 
 
 def none_in(what: str) -> ConfigError:
@@ -114,8 +123,6 @@ def none_in(what: str) -> ConfigError:
 @contextmanager
 def open_archive(found: Found) -> Iterator[list[Found]]:
     """The backups in an archive, which may be none; anything else as it is. Raises as ``archive.unpack``."""
-    if found.file.endswith(AGE):
-        raise _encrypted(found)
     if not found.archive:
         yield [found]
         return
@@ -123,45 +130,46 @@ def open_archive(found: Found) -> Iterator[list[Found]]:
 
     with archive.unpack(found.folder / found.file, _is_of_backup) as top:
         shown = found.shown / found.file
-        inside = _search(top, archive.DEEPEST)
+        inside = _search(top)
         yield [replace(each, shown=shown / each.folder.relative_to(top)) for each in inside]
 
 
 def _is_of_backup(name: str) -> bool:
-    return _is_paired(name) or name == DATABASE or name.endswith((".db", SUFFIX))
+    return _is_paired(name) or _may_hold_one(name) or name.endswith(SUFFIX)
+
+
+def _may_hold_one(name: str) -> bool:
+    return name == DATABASE or name.endswith((".db", AGE, *ARCHIVES, *PACKED))
 
 
 def _is_paired(name: str) -> bool:
     return bool(stamp_of(name)) or (name.startswith("static_kuberesources_") and not name.endswith(AGE))
 
 
-def _search(top: Path, levels: int) -> list[Found]:
-    """Backups in ``top`` and below it; nothing below a folder with a backup's files counts."""
+def _search(top: Path) -> list[Found]:
+    """Backups in ``top`` and below it, except in hidden and linked folders."""
 
     def fail(error: OSError) -> None:
         raise error
 
     found: list[Found] = []
     for count, (place, below, names) in enumerate(os.walk(top, onerror=fail), 1):
-        if count > MOST:
+        folder = Path(place)
+        if count > MOST or len(folder.parts) - len(top.parts) > DEEPEST:
             raise NotAllowed(
-                f"{top} has more than {grouped(MOST)} folders.",
+                f"{top} has more than {grouped(MOST)} folders, or {DEEPEST} levels of them.",
                 "Name one nearer to the backups.",
                 code=Refusal.OVER_LIMIT,
             )
-        folder = Path(place)
-        found += (here := _list(folder, [*names, *filter(stamp_of, below)]))
-        ends = any(each.backup for each in here) or len(folder.parts) - len(top.parts) >= levels
-        below[:] = [] if ends else sorted(name for name in below if name[0] != "." and name != "lost+found")
+        found += _list(folder, [*names, *filter(stamp_of, below)])
+        below[:] = sorted(name for name in below if name[0] != "." and name != "lost+found")
     return found
 
 
 def _list(folder: Path, names: Iterable[str]) -> list[Found]:
-    """The backups among ``names``; without a snapshot of one, also files that may be or hold one."""
+    """The backups among ``names``, and other files that may be or hold one."""
     whole = sorted(name for name in names if not (name.startswith(".") or name.endswith(PART)))
     sets = join(FoundFile("", str(folder), name, 0, 0.0) for name in whole)
-    found = [Found(folder, folder, each) for each in sets]
-    if any(each.snapshot for each in found):
-        return found
-    others = (name for name in whole if name == DATABASE or name.endswith((".db", AGE, *ARCHIVES)))
-    return found + [Found(folder, folder, None, name) for name in others if not _is_paired(name)]
+    decrypted = {name + AGE for name in whole}
+    others = (name for name in whole if _may_hold_one(name) and not (_is_paired(name) or name in decrypted))
+    return [Found(folder, folder, each) for each in sets] + [Found(folder, folder, None, n) for n in others]

@@ -25,6 +25,7 @@ from etcdtui.etcd.snapshot.bbolt_pages import inline_leaf, leaf, spans
 from etcdtui.etcd.snapshot.meta_buckets import KEYS, Collected, facts, openshift
 from etcdtui.etcd.snapshot.revisions import LiveCounter
 from etcdtui.model.backups.verification import (
+    ADDED_DIGEST,
     Check,
     FileKind,
     Outcome,
@@ -144,13 +145,14 @@ def prove(
             if etcd_hash and not structure.count:
                 facts = replace(facts, etcd_hash=_crc(file, structure, watch))
         sha256, digest = _digest(file, meta, hashing, watch)
-        length, kind = _length(file, meta), FileKind.SNAPSHOT
-        layout = _kind(file, valid, digest.ok)
-        if layout is not FileKind.SNAPSHOT:
+        length, kind = _length(file, meta), _kind(file, valid, digest.ok)
+        if kind is not FileKind.SNAPSHOT:
             length = Check("length", Outcome.OK, "All pages of the database are there.")
-            if not digest.ok:
-                kind, digest = layout, Check("digest", Outcome.NOT_APPLICABLE, "There is none.")
-        checks = (length, digest, _metas(valid, problems, layout), *later, unchanged(file))
+            if digest.ok:
+                digest = Check(ADDED_DIGEST, Outcome.OK, "It holds, but etcd did not write it.")
+            else:
+                digest = Check("digest", Outcome.NOT_APPLICABLE, "There is none.")
+        checks = (length, digest, _metas(valid, problems, kind), *later, unchanged(file))
         if facts is not None:
             checks = (*checks, *openshift_check(facts.openshift))
         watch.finished()

@@ -17,7 +17,7 @@ from etcdtui.model.backups.host_files import BackupSet, FoundFile
 from etcdtui.model.backups.manifest import File, Manifest
 from etcdtui.model.backups.origin import RunningCluster, identify
 from etcdtui.model.backups.time_taken import Moment, age_of
-from etcdtui.model.backups.verification import RESTORED, Check, Outcome
+from etcdtui.model.backups.verification import ADDED_DIGEST, RESTORED, Check, Outcome
 from etcdtui.model.readings import Reading
 
 _CHUNK = 64 * 1024  # bytes of an age chunk; encryption adds a tag of 16 bytes to each
@@ -183,6 +183,11 @@ class Backup:
     @property
     def revision(self) -> int | None:
         return self.manifest.revision if self.manifest else None
+
+    @property
+    def database_copy(self) -> bool:
+        """Whether it was made from a copy of etcd's database file instead of a snapshot."""
+        return self.manifest is not None and any(c.name == ADDED_DIGEST for c in self.manifest.checks)
 
     @property
     def failed_rehearsal(self) -> Check | None:

@@ -16,6 +16,9 @@ IDENTITY: Final = "identity"
 """Name of the check that identifies the cluster of a backup."""
 OPENSHIFT: Final = "openshift"
 """Name of the check for the OpenShift cluster ID in the snapshot; absent if the snapshot has none."""
+ADDED_DIGEST: Final = "added digest"
+"""Name of the digest's check in a copy of a database file: it proves nothing about the time before."""
+UNPROVEN: Final = "no digest proves its values, and it lacks the last writes, which were only in the WAL"
 RESTORED: Final = "restored"
 """Name of the check with a rehearsal's result."""
 
@@ -158,7 +161,7 @@ class Proof:
     @property
     def unsealed(self) -> bool:
         """Whether it may be a copy of a database file, and lacks nothing but a digest."""
-        return self.kind is not FileKind.SNAPSHOT and not self.failed
+        return self.kind is not FileKind.SNAPSHOT and not self.failed and not self.good
 
     @property
     def failed(self) -> tuple[Check, ...]:
@@ -167,6 +170,11 @@ class Proof:
     @property
     def verdict(self) -> str:
         """The result of all checks in one sentence."""
+        if self.good and self.kind is not FileKind.SNAPSHOT:
+            return (
+                f"{self.name} is a copy of etcd's database file, unchanged since its digest was added. Its "
+                f"structure is intact, and it can be restored. But {UNPROVEN}."
+            )
         if self.good and self.facts is not None:
             facts = self.facts
             return (

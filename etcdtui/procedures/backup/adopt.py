@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 import shutil
 import time
-from itertools import chain
 from pathlib import Path
 
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.snapshot.verify import prove
-from etcdtui.local_files import BLOCK, Landing, alone_in, faults, own_folder, room_for, sha256_of
+from etcdtui.local_files import BLOCK, Landing, alone_in, faults, own_folder, room_for, sha256_of, taken
 from etcdtui.model.backups.file_names import folder_name
 from etcdtui.model.backups.grouping import join_places
 from etcdtui.model.backups.host_files import DIRTY, stamp_of
 from etcdtui.model.backups.locations import HERE
-from etcdtui.model.backups.verification import IDENTITY
+from etcdtui.model.backups.verification import IDENTITY, FileKind
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.watchers.backup_watchers import list_folder
 from etcdtui.procedures.backup.inspect import ReadProgress, prove_again
@@ -42,11 +42,14 @@ def adopt(path: str, view: ClusterView, home: Path) -> tuple[str, Path]:
         name = stamp if clean_pair else stamp + DIRTY
         folder = home / folder_name(stamp, f"copy-{proof.sha256[:8]}")
         new = not folder.exists()
+        if not (new or folder.is_dir()):
+            raise taken(folder)
         own_folder(folder)
         with alone_in(folder):
             try:
-                seal = bytes.fromhex(proof.sha256) if proof.unsealed else b""
-                _copy(snapshot, folder / f"snapshot_{name}.db", seal)
+                # An empty page keeps it from passing for a snapshot once it has a digest.
+                padding = proof.facts.page_size if proof.facts and proof.kind is FileKind.COPY_OR_CUT else 0
+                _copy(snapshot, folder / f"snapshot_{name}.db", seal=proof.unsealed, padding=padding)
                 _copy(resources, folder / f"static_kuberesources_{name}.tar.gz")
                 if new and proof.good and found.manifest and found.manifest.exists():
                     _copy(found.manifest, folder / found.manifest.name)
@@ -62,11 +65,15 @@ def _choose(path: str, found: list[Found]) -> Found:
     usable = [each for each in found if each.snapshot]
     if not usable:
         raise NotAllowed(f"{clean(path)} holds no snapshot.", "Name another one.", code=Refusal.NO_BACKUP)
+    if (refusal := usable[0].refusal) and all(each.refusal for each in usable):
+        raise refusal
     if len(usable) > 1:
-        last = max(str(each.shown / each.snapshot.name) for each in usable if each.snapshot)
+        # An archive beside a backup may hold something else.
+        plain = [each for each in usable if not (each.archive or each.refusal)] or usable
+        last = max(str(each.shown / each.snapshot.name) for each in plain if each.snapshot)
         unpack = "Unpack it, and name" if usable[0].shown != usable[0].folder else "Name"
         raise NotAllowed(
-            f"{clean(path)} holds {len(usable)} backups.",
+            f"{clean(path)} holds {len(usable)} backups, or files that may be one.",
             f"{unpack} one of them, as {clean(last)}.",
             code=Refusal.SEVERAL_BACKUPS,
         )
@@ -89,14 +96,18 @@ def _pair(found: Found) -> tuple[Path, Path]:
     return snapshot, resources[0]
 
 
-def _copy(source: Path, target: Path, seal: bytes = b"") -> None:
-    """Copy with its time, and append ``seal``. The same file may be there already."""
-    seen = source.stat()
-    room_for(target.parent, seen.st_size)
+def _copy(source: Path, target: Path, *, seal: bool = False, padding: int = 0) -> None:
+    """Copy with its time. ``seal``: append ``padding`` zeros and a digest. The same file may be there."""
+    seen, digest = source.stat(), hashlib.sha256()
+    room_for(target.parent, seen.st_size, "Make room there, or set another backups.directory.")
     with Landing(target) as landing, source.open("rb") as file:
         landing.take_up(0)
-        for block in chain(iter(lambda: file.read(BLOCK), b""), [seal]):
+        while block := file.read(BLOCK):
             landing.write(block)
+            digest.update(block)
+        if seal:
+            digest.update(bytes(padding))
+            landing.write(bytes(padding) + digest.digest())
         if target.exists() and sha256_of(target) == sha256_of(landing.part):
             return landing.discard()
         os.utime(landing.part, (seen.st_mtime, seen.st_mtime))

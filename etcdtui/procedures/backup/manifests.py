@@ -19,6 +19,7 @@ from etcdtui.model.backups.host_files import BackupSet
 from etcdtui.model.backups.listing import LARGEST, parse_manifest
 from etcdtui.model.backups.manifest import SUFFIX, BadManifest, Copy, File, Manifest, to_json
 from etcdtui.model.backups.manifest_check import corrected
+from etcdtui.model.backups.origin import Origin, RunningCluster, identify
 from etcdtui.model.backups.verification import Check, Proof, ResourcesProof
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.model.cluster_version import ClusterVersion
@@ -61,6 +62,10 @@ def manifest_of(
     member = next((m for m in listed.members if m.name in names), None) if listed else None
     endpoint = view.endpoint_of(member) if member else None
     status = endpoint.status.value if endpoint else None
+    # No snapshot holds etcd's cluster ID. Today's would let retention remove one from before a restore.
+    known = tuple(m for m in listed.members if m.listed) if listed else ()
+    origin = identify(facts, RunningCluster(members=known, openshift=present)).origin
+    current = origin is Origin.THIS or (just_taken and origin is not Origin.BEFORE_RESTORE)
     manifest = Manifest(
         etcdtui=__version__,
         taken=moment(taken),
@@ -74,7 +79,7 @@ def manifest_of(
         entries=facts.entries,
         revisions=facts.revisions,
         checks=tuple(checks),
-        cluster_id=f"{listed.cluster_id:x}" if listed and listed.cluster_id else "",
+        cluster_id=f"{listed.cluster_id:x}" if current and listed and listed.cluster_id else "",
         openshift_id=present.cluster_id if just_taken or facts.openshift.cluster_id else "",
         openshift_version=api.version if api and just_taken else "",
         etcd_version=status.version if status and just_taken else "",

@@ -15,6 +15,7 @@ from pathlib import Path
 
 from etcdtui.children.etcd_binaries import VARIABLE, Binaries
 from etcdtui.errors import Cancelled, EtcdTuiError
+from etcdtui.etcd.snapshot.bbolt import Damaged
 from etcdtui.etcd.snapshot.contents import Contents
 from etcdtui.etcd.snapshot.samples import Sample, sample_of, sampled
 from etcdtui.etcd.snapshot.verify import prove
@@ -22,7 +23,9 @@ from etcdtui.model.backups.manifest import BadManifest, Manifest
 from etcdtui.model.backups.manifest_check import corrected
 from etcdtui.model.backups.verification import (
     RESTORED,
+    UNPROVEN,
     Check,
+    FileKind,
     Outcome,
     Proof,
     SnapshotFacts,
@@ -120,6 +123,8 @@ def _tried(
         f"{counted(len(samples), 'object')} compared by value."
     )
     hint = "It has no digest (--skip-hash-check): a changed value would not show." if proof.unsealed else ""
+    if proof.good and proof.kind is not FileKind.SNAPSHOT:
+        hint = f"It is a copy of etcd's database file: {UNPROVEN}."
     return replace(done, sentence=sentence, hint=hint, checks=checks)
 
 
@@ -244,6 +249,14 @@ def _minor(version: str) -> tuple[int, int]:
     if len(parts) >= 2 and parts[0].isdigit() and parts[1].isdigit():
         return int(parts[0]), int(parts[1])
     return 0, 0
+
+
+def reject(file: Path, error: EtcdTuiError) -> Rehearsed:
+    """The result for a file from which no snapshot could be taken."""
+    done = replace(_untried(file, error), at=time.time())
+    if isinstance(error, Damaged):
+        return replace(done, outcome=Outcome.FAILED, sentence=f"It was not restored: {error.message}")
+    return done
 
 
 def _untried(snapshot: Path, error: EtcdTuiError) -> Rehearsed:

@@ -6,6 +6,7 @@ from etcdtui.model.advice.risks import Acceptance
 from etcdtui.model.advice.surviving_data import Survivor, best, gap, label
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.backups.origin import identify
+from etcdtui.model.backups.verification import UNPROVEN
 from etcdtui.model.cluster.backup_inventory import foreign_to, identity_of
 from etcdtui.model.cluster.health import Level, judge
 from etcdtui.model.cluster.view import ClusterView
@@ -68,7 +69,16 @@ def to_accept(
                 else f"{view.name} runs {taken.version or 'the same release'}",
             )
         )
-    if backup.dirty:
+    if backup.database_copy:
+        said.append(
+            Acceptance(
+                "database-copy",
+                "Accept unproven data",
+                f"The {name} is a copy of etcd's database file: {UNPROVEN}. Its static pods may not match.",
+                f"accept unproven {backup.stamp}",
+            )
+        )
+    elif backup.dirty:
         said.append(
             Acceptance(
                 "dirty",

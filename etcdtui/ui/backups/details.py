@@ -11,6 +11,7 @@ from etcdtui.model.backups.locations import HERE, Backup, BackupCopy, LocationKi
 from etcdtui.model.backups.manifest import Manifest
 from etcdtui.model.backups.origin import RunningCluster, identify
 from etcdtui.model.backups.verification import (
+    UNPROVEN,
     Check,
     all_passed,
     behind,
@@ -141,7 +142,9 @@ def _warnings(view: ClusterView, backup: Backup) -> Iterator[Paragraph]:
         before = True
     if foreign_to(view, backup):
         yield warn(f"It is of another cluster than {clean(view.name, 60)}: never restore it here.", Role.BAD)
-    if backup.dirty:
+    if backup.database_copy:
+        yield warn(f"It is a copy of etcd's database file: {UNPROVEN}.")
+    elif backup.dirty:
         yield warn("The script marked it as possibly dirty: pods were changing while it was taken.")
     if backup.complete and all(copy.place.on_cluster for copy in backup.copies):
         yield warn("It is only on the cluster, and is lost with it.")

@@ -18,12 +18,17 @@ import pytest
 from etcdtui.cli import main as cli
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.snapshot.verify import prove
+from etcdtui.local_files import LocalFault
 from etcdtui.model.backups.grouping import join_places
 from etcdtui.model.backups.locations import HERE, Backup
+from etcdtui.model.backups.origin import Origin, identify
+from etcdtui.model.cluster.backup_inventory import identity_of
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.watchers.backup_watchers import list_folder
 from etcdtui.procedures.backup.adopt import adopt
+from etcdtui.procedures.backup.inspect import ReadProgress, prove_again, snapshot_here
 from etcdtui.procedures.restore import choose
+from etcdtui.procedures.restore.acceptance import to_accept
 from etcdtui.refusals import Refusal
 from etcdtui.stores import archive
 from tests.shelved import packed, placed
@@ -291,3 +296,88 @@ def test_a_refused_path_leaves_no_copy(files: dict[str, bytes], code: Refusal, t
         adopt(str(fill(tmp_path / "night", files)), view, tmp_path / "home")
     assert refused.value.code is code
     assert list(tmp_path.glob("home/*")) == []
+
+
+@pytest.mark.parametrize("name", ["2026-09-21/" + SNAPSHOT, "a/b/c/d/e/f/" + SNAPSHOT, "n.tar.gz", "old.db"])
+def test_a_loose_pair_hides_no_damaged_backup(name: str, tmp_path: Path, capsys: Capture) -> None:
+    damaged = fill(tmp_path / "volume", PAIR) / name
+    damaged.parent.mkdir(parents=True, exist_ok=True)
+    damaged.write_bytes(packed()[:-9] if name.endswith(".gz") else GOOD[:-1])
+    code, told = verify(capsys, tmp_path / "volume")
+    assert (code, {file["file"]: file["good"] for file in told["files"]}[str(damaged)]) == (1, False)
+
+
+@pytest.mark.parametrize("name", [f"snapshot_{LATER}.db.age", "inner.tar.gz", "etcd.db.gz"])
+def test_what_cannot_be_read_in_an_archive_is_not_known(name: str, tmp_path: Path, capsys: Capture) -> None:
+    path = pack(fill(tmp_path / "volume", PAIR) / "n.tar.gz", {name: packed()})
+    for named, expected in ((path, [None]), (path.parent, [True, True, None])):
+        code, told = verify(capsys, named)
+        assert (code, [file["good"] for file in told["files"]]) == (2, expected)
+        assert told["files"][-1]["file"] == str(path / "night" / name)
+
+
+def test_an_encrypted_file_counts_unless_it_is_there_decrypted(tmp_path: Path, capsys: Capture) -> None:
+    assert verify(capsys, fill(tmp_path / "a", {**PAIR, f"{SNAPSHOT}.age": b"age"}))[0] == 0
+    assert verify(capsys, fill(tmp_path / "b", {**PAIR, f"snapshot_{LATER}.db.age": b"age"}))[0] == 2
+
+
+def test_a_restore_refuses_an_archive_of_encrypted_files(tmp_path: Path) -> None:
+    with pytest.raises(NotAllowed) as refused:
+        restorable(pack(tmp_path / "n.tgz", {f"{name}.age": b"age" for name in PAIR}), tmp_path)
+    assert refused.value.code is Refusal.ENCRYPTED
+
+
+def test_rehearse_reports_each_bad_archive_and_goes_on(tmp_path: Path, capsys: Capture) -> None:
+    volume, metrics = fill(tmp_path / "volume", {"a.tgz": packed()[:-9]}), tmp_path / "m.prom"
+    pack(volume / "b.tgz", PAIR, entry("../out"))
+    pack(volume / "c.tgz", {f"{SNAPSHOT}.age": b"age"})
+    for name in ("d.tgz", "e.tgz"):
+        pack(volume / name, {SNAPSHOT: GOOD[:-1]})
+    assert cli.main(["rehearse", "--json", "--metrics-file", str(metrics), str(volume)]) == 1
+    told = json.loads(capsys.readouterr().out)["rehearsals"]
+    assert [each["restored"] for each in told] == [False, None, None, False, False]
+    series = [line for line in metrics.read_text().splitlines() if line.startswith("etcdtui_rehearsal_succ")]
+    assert len(series) == len(set(series)) == 4 and all(line.endswith(" 0") for line in series)
+
+
+@pytest.mark.parametrize("content", [COPY, database(GOOD, 40, 39)], ids=["copy", "copy-or-cut"])
+def test_an_adopted_database_copy_stays_unproven(content: bytes, tmp_path: Path, capsys: Capture) -> None:
+    backup = restorable(fill(tmp_path / "left", {"db": content, SECOND: packed()}), tmp_path)
+    view = own_view(tmp_path)
+    risks = to_accept(view, backup, choose.chosen(view, backup, "masternode1"), ())
+    assert "database-copy" in [risk.key for risk in risks]
+    assert prove_again(backup, ReadProgress(), view).good
+    code, told = verify(capsys, snapshot_here(backup))
+    assert (code, told["files"][0]["kind"]) == (2, "database-copy")
+
+
+@pytest.mark.parametrize("origin", [Origin.THIS, Origin.BEFORE_RESTORE])
+def test_only_a_backup_since_the_restore_gets_the_id_of_etcd(origin: Origin, tmp_path: Path) -> None:
+    view = own_view(tmp_path)
+    listed = view.members.value
+    assert listed is not None
+    if origin is Origin.BEFORE_RESTORE:
+        listed = replace(listed, members=tuple(replace(each, id=each.id + 1) for each in listed.members))
+        view = replace(view, members=replace(view.members, value=listed))
+    _, folder = adopt(str(fill(tmp_path / "night", PAIR)), view, tmp_path / "home")
+    (backup,) = join_places(list_folder(HERE, folder, view.now))
+    assert backup.manifest is not None and bool(backup.manifest.cluster_id) == (origin is Origin.THIS)
+    assert identify(backup.manifest, identity_of(view)).origin is origin
+
+
+def test_a_copy_for_a_restore_overwrites_no_other_file(tmp_path: Path) -> None:
+    night, view = fill(tmp_path / "night", PAIR), own_view(tmp_path)
+    _, folder = adopt(str(night), view, tmp_path / "home")
+    for other in (folder / SNAPSHOT, fill(tmp_path / "second", {}) / folder.name):
+        other.write_bytes(b"other")
+        with pytest.raises(NotAllowed, match="not overwritten"):
+            adopt(str(night), view, tmp_path / other.relative_to(tmp_path).parts[0])
+        assert other.read_bytes() == b"other"
+
+
+def test_a_full_disk_leaves_no_copy_for_a_restore(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    night, view = fill(tmp_path / "night", PAIR), own_view(tmp_path)
+    monkeypatch.setattr(os, "statvfs", lambda _: os.statvfs_result((0,) * 10))
+    with pytest.raises(LocalFault) as fault:
+        adopt(str(night), view, tmp_path / "home")
+    assert fault.value.full and list(tmp_path.glob("home/*")) == []
