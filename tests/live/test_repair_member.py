@@ -191,3 +191,19 @@ def test_node_whose_update_is_stuck_is_repaired_by_typing_but_not_by_yes(
         assert finished.ending is Ending.DONE, finished.sentence
     finally:
         lab.do("pool-updated")
+
+
+@pytest.mark.long
+def test_renewal_on_a_new_release_waits_for_the_rollout(tmp_path: Path) -> None:
+    with Lab(keys=300, pace=0.3, era="newest") as lab, watched(lab, tmp_path) as watch:
+        operations = Operations(watch.cluster, tmp_path)
+        lab.do("expire-cert", M3)
+        watch.until(lambda s: not s.member(M3).well)
+        made = repair_of(watch.cluster, operations, M3)
+        lab.do("progressing")
+        finished = Repairing(watch, made, Journal(tmp_path / "refused")).run()
+        assert (finished.ending, finished.code) == (Ending.REFUSED, Refusal.ROLLOUT_RUNNING)
+        assert not quorum_guard.is_off(watch.cluster.objects().get(ETCD))
+        lab.do("settled")
+        finished = Repairing(watch, made, Journal(tmp_path / "journal")).run()
+        assert finished.ending is Ending.DONE, finished.sentence

@@ -34,9 +34,7 @@ def test_two_of_five(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
             NotAllowed, match=f"{SECOND} is unhealthy too, and the etcd operator adds no member"
         ):
             plan_of(watch, operations, first)
-        with pytest.raises(
-            NotAllowed, match=f"{SECOND} leaves the list right after {FIRST}, in the same guide"
-        ):
+        with pytest.raises(NotAllowed, match=f"{SECOND} is removed right after {FIRST}"):
             operations.plan(ReplaceRequest(second, [first, second]), watch.cluster.look_again(GIVE_UP))
 
         counts: list[int] = []

@@ -32,7 +32,7 @@ YOUNG_BACKUP = 3600.0  # greatest age, in seconds, of a verified backup off the 
 def may_go(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """Quorum arithmetic, freshness of the data and etcd's own rules, for the present view."""
     verdict = mark_verdict(world.view(), decided.target.id, decided.turn, now=world.now())
-    return CheckResult(verdict.allowed, verdict.reason)
+    return CheckResult(verdict.allowed, f"{verdict.reason} {verdict.hint}".strip(), code=verdict.code)
 
 
 @deferred

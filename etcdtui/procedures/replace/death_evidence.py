@@ -55,7 +55,7 @@ def weigh(name: str, signs: Sequence[Sign]) -> CheckResult:
         if not dead:
             return CheckResult(
                 False,
-                f"{name} answers after all: {against}. It must not be removed.",
+                f"{name} answers after all: {against}. It must not be removed. End this run.",
             )
         return CheckResult(
             False,

@@ -175,7 +175,8 @@ def _still_kept(world: StepContext, before: RestoreTargets, undo: Undo, places: 
             continue
         return CheckResult(
             False,
-            f"The old data of {master.host} is gone: {listed(there)} is not there. Nothing is stopped.",
+            f"The old data of {master.host} is gone: {listed(there)} is not there. Nothing is stopped. "
+            "Put it back there, or restore a backup: R.",
         )
     return CheckResult(True, "The old data of every host is there.")
 
