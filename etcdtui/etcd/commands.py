@@ -194,20 +194,18 @@ def openssl_pipe(
     certificate: str,
     key: str,
     ca: str,
-    name: str = "",
     sudo: Sequence[str] = ("sudo", "-n"),
     openssl: str = "openssl",
 ) -> tuple[str, ...]:
     """TLS connection to etcd over standard input and output.
 
-    The private key stays on the host. The server certificate must be valid for ``name``, or without
-    one for the address, and only ``ca`` is trusted. ``-no_ign_eof`` after ``-quiet`` ends openssl
+    The private key stays on the host. The server certificate must be valid for ``address``, and only
+    ``ca`` is trusted. ``-no_ign_eof`` after ``-quiet`` ends openssl
     with its input, so it does not outlive the SSH channel. ``-nocommands`` keeps input that starts
     with Q or R from being read as a command.
     """
     bare = address.strip("[]")
-    identity = name or bare
-    check = "-verify_ip" if is_address(identity) else "-verify_hostname"
+    check = "-verify_ip" if is_address(bare) else "-verify_hostname"
     return (
         *sudo,
         openssl,
@@ -226,8 +224,8 @@ def openssl_pipe(
         "-no-CApath",
         "-verify_return_error",
         check,
-        identity,
-        *(("-servername", identity) if check == "-verify_hostname" else ()),
+        bare,
+        *(("-servername", bare) if check == "-verify_hostname" else ()),
     )
 
 

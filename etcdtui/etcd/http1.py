@@ -38,10 +38,6 @@ class Response:
     headers: tuple[tuple[str, str], ...] = ()
     body: bytes = b""
 
-    def header(self, name: str) -> str:
-        """Value of the first header ``name`` (lower case); empty if missing."""
-        return next((value for key, value in self.headers if key == name), "")
-
 
 _State = Callable[[list[Response]], bool]
 

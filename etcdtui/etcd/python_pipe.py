@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-# Arguments: address, port, name or address in the server certificate, certificate, key, CA. Works with Python
-# 3.6 and newer. openssl prints "depth=" when the handshake starts.
+# Arguments: address, port, certificate, key, CA. Works with Python 3.6 and newer.
+# openssl prints "depth=" when the handshake starts.
 _SCRIPT = """
 import os, select, socket, ssl, sys
-address, port, name, certificate, key, authority = sys.argv[1:]
+address, port, certificate, key, authority = sys.argv[1:]
 try:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     try:
@@ -21,7 +21,7 @@ try:
         sys.exit("could not read certificate or key: %s" % error)
     plain = socket.create_connection((address, int(port)))
     plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    line = context.wrap_socket(plain, server_hostname=name)
+    line = context.wrap_socket(plain, server_hostname=address)
     os.write(2, b"depth=0\\n")
     while True:
         ready = [line] if line.pending() else select.select([0, line], [], [])[0]
@@ -42,16 +42,8 @@ except OSError as error:
 
 
 def python_pipe(
-    python: str,
-    address: str,
-    port: int,
-    *,
-    certificate: str,
-    key: str,
-    ca: str,
-    name: str = "",
-    sudo: Sequence[str] = (),
+    python: str, address: str, port: int, *, certificate: str, key: str, ca: str, sudo: Sequence[str] = ()
 ) -> tuple[str, ...]:
     """Like ``commands.openssl_pipe``."""
     bare = address.strip("[]")
-    return (*sudo, python, "-c", _SCRIPT, bare, str(port), name or bare, certificate, key, ca)
+    return (*sudo, python, "-c", _SCRIPT, bare, str(port), certificate, key, ca)

@@ -122,7 +122,7 @@ def test_the_pipe_checks_who_answers(address: str, connect: str, check: tuple[st
     assert argv.index("-quiet") < argv.index("-no_ign_eof") and "-nocommands" in argv
 
 
-def test_another_name_than_the_address() -> None:
-    argv = commands.openssl_pipe("10.0.0.1", 2381, certificate="/c", key="/k", ca="/ca", name="m1", sudo=())
+def test_pipe_to_a_host_name_verifies_that_name() -> None:
+    argv = commands.openssl_pipe("m1", 2381, certificate="/c", key="/k", ca="/ca", sudo=())
     assert argv[0] == "openssl"
     assert argv[argv.index("-verify_hostname") + 1] == "m1" and argv[argv.index("-servername") + 1] == "m1"
