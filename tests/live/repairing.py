@@ -14,6 +14,7 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Choice, GateKind, StepState
+from etcdtui.way_on import WayKind
 from tests.live.labs import Lab
 from tests.live.watched import Watched
 from tests.waiting import GIVE_UP, until
@@ -55,7 +56,8 @@ def repair_of(cluster: Cluster, operations: Operations, name: str) -> Procedure:
         try:
             return operations.plan(RepairRequest(target), view) if target is not None else None
         except NotAllowed as refusal:
-            if "Wait: " not in refusal.message and "no verdict" not in refusal.message:
+            waits = refusal.way is not None and refusal.way.kind is WayKind.WAIT
+            if not (waits or "overloaded" in refusal.message or "no verdict" in refusal.message):
                 raise
             return None
 
