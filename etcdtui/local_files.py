@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Protocol
 
 from etcdtui.errors import Cancelled, EtcdTuiError, NotAllowed
+from etcdtui.refusals import Refusal
 from etcdtui.text import size as bytes_text
 
 PART = ".part"
@@ -109,11 +110,17 @@ class Landing:
             fd = os.open(self.part, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
             try:
                 if not stat.S_ISREG(os.fstat(fd).st_mode):
-                    raise NotAllowed(f"{self.part} is no ordinary file.", "Look at it and take it away.")
+                    raise NotAllowed(
+                        f"{self.part} is no ordinary file.",
+                        "Look at it and take it away.",
+                        code=Refusal.UNSAFE_FILE,
+                    )
                 # On a share without locks the digest at the end is still verified.
                 if not _locked(fd):
                     raise NotAllowed(
-                        f"Another etcdtui is just writing {self.part}.", "Let it finish, or stop it there."
+                        f"Another etcdtui is just writing {self.part}.",
+                        "Let it finish, or stop it there.",
+                        code=Refusal.BUSY,
                     )
                 # If it was renamed between opening and locking, the lock is not on the .part file.
                 with contextlib.suppress(FileNotFoundError):
@@ -233,6 +240,7 @@ def own_folder(folder: Path) -> None:
         raise NotAllowed(
             f"{folder} is open to others (mode {mode:o}), and a backup holds every secret of the cluster.",
             f"Run chmod 700 {folder}, or name another folder.",
+            code=Refusal.UNSAFE_FILE,
         )
 
 
@@ -244,7 +252,9 @@ def alone_in(folder: Path) -> Iterator[None]:
     try:
         if not _locked(fd):
             raise NotAllowed(
-                f"Another etcdtui is at work on the backup in {folder}.", "Let it finish, then try again."
+                f"Another etcdtui is at work on the backup in {folder}.",
+                "Let it finish, then try again.",
+                code=Refusal.BUSY,
             )
         yield
     finally:
@@ -266,7 +276,9 @@ def alone_at(file: Path) -> Iterator[None]:
             while not _locked(fd):
                 if time.monotonic() > until:
                     raise NotAllowed(
-                        f"Another etcdtui is at work on {file}.", "Let it finish, then try again."
+                        f"Another etcdtui is at work on {file}.",
+                        "Let it finish, then try again.",
+                        code=Refusal.BUSY,
                     )
                 time.sleep(0.02)
         yield
@@ -316,6 +328,7 @@ def taken(path: Path) -> NotAllowed:
     return NotAllowed(
         f"{path} is already there and is another file; it is not overwritten.",
         "Move it away if it is not wanted.",
+        code=Refusal.FILE_EXISTS,
     )
 
 

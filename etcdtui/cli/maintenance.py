@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 import json
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from etcdtui.cli.cluster import cluster_config
 from etcdtui.cli.options import UNKNOWN, Commands, Shared
@@ -46,12 +46,12 @@ def maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int:
             _say(str(unknown), as_json, allowed=False, reasons=[])
             return UNKNOWN
         answer = may_take_down(view, member.id)
-        reasons = [{"weight": r.weight.value, "sentence": r.sentence} for r in answer.reasons]
+        reasons = [{"weight": r.weight.value, "sentence": r.sentence, "code": r.code} for r in answer.reasons]
         _say(answer.sentence, as_json, allowed=answer.allowed, reasons=reasons)
         return GOOD if answer.allowed else SHORT
 
 
-def _say(sentence: str, as_json: bool, *, allowed: bool, reasons: list[dict[str, str]]) -> None:
+def _say(sentence: str, as_json: bool, *, allowed: bool, reasons: list[dict[str, Any]]) -> None:
     if as_json:
         print(json.dumps({"allowed": allowed, "sentence": sentence, "reasons": reasons}, indent=2))
         return

@@ -131,7 +131,13 @@ def _refused(advice: Advice, refusal: NotAllowed, as_json: bool) -> None:
     from etcdtui.procedures.restore.text import TextLine, advice_lines, refused_lines
 
     if as_json:
-        told = {"plan": None, "refused": refusal.message, "hint": refusal.hint, **_advice_json(advice)}
+        told = {
+            "plan": None,
+            "refused": refusal.message,
+            "hint": refusal.hint,
+            "code": refusal.code,
+            **_advice_json(advice),
+        }
         print(json.dumps(told, indent=2))
         return
     for line in (*advice_lines(advice), TextLine(), *refused_lines(refusal)):

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from etcdtui.cli.cluster import cluster_of
 from etcdtui.errors import ConfigError, NotAllowed
+from etcdtui.refusals import Refusal
 from etcdtui.terminal_output import fitted, say
 from etcdtui.text import clean, listed
 
@@ -90,8 +91,14 @@ def member_called(view: ClusterView, node: str) -> Member:
     if not members:
         other = keeper(view)
         if other is not None and other.hosted:
-            raise NotAllowed(f"etcd is not in this cluster: {other.why}.", other.hint)
-        raise NotAllowed("The members are not known now.", advise_access(view) or "See why: etcdtui status")
+            raise NotAllowed(
+                f"etcd is not in this cluster: {other.why}.", other.hint, code=Refusal.MANAGED_ELSEWHERE
+            )
+        raise NotAllowed(
+            "The members are not known now.",
+            advise_access(view) or "See why: etcdtui status",
+            code=Refusal.STALE_DATA,
+        )
     known = listed(sorted(m.label for m in members))
     raise ConfigError(
         f"No member is called {clean(node)}; known are {known}.", "Name the node, as etcdtui status shows it."

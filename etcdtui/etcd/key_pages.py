@@ -19,6 +19,7 @@ from etcdtui.etcd import json_shapes as shapes
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.etcd.gateway_api import GatewayError, json_of
 from etcdtui.etcd.http1 import Request, Response
+from etcdtui.refusals import Refusal
 
 FIRST: Final = b"\0"  # the smallest possible key
 _COMPACTED = "required revision has been compacted"
@@ -96,6 +97,7 @@ def page_argv(access: ClientAccess, url: str, last: bytes, limit: int, revision:
         raise NotAllowed(
             f"etcdctl cannot list the keys from {last!r} on: no command can be given that key.",
             "Where openssl and etcd's HTTP gateway are to be had, etcdtui lists the keys through them.",
+            code=Refusal.OVER_LIMIT,
         )
     at = (f"--rev={revision}",) if revision else ()
     words = ("get", "--from-key", "--keys-only", f"--limit={limit}", "--consistency=s", *at, "--", word)

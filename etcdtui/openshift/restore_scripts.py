@@ -15,6 +15,7 @@ from etcdtui.openshift import releases as eras
 from etcdtui.openshift.host.host_scripts import COROSYNC
 from etcdtui.openshift.host.printed_values import by_word
 from etcdtui.openshift.paths import Layout
+from etcdtui.refusals import Refusal
 from etcdtui.shell import script
 from etcdtui.text import clean, listed
 
@@ -127,11 +128,13 @@ def recognise(host: str, script: str, tools: str) -> RestoreScript:
         raise NotAllowed(
             f"{host} has no cluster-restore.sh.",
             "The etcd operator installs it. On other platforms set layout.restore_script.",
+            code=Refusal.UNKNOWN_SCRIPT,
         )
     if not tools:
         raise NotAllowed(
             f"{host} has no etcd-common-tools: cluster-restore.sh would fail at once.",
             "Choose a host with a static pod of etcd.",
+            code=Refusal.UNKNOWN_SCRIPT,
         )
     does = eras.parse_restore(script) if eras.MARK in script else None
     variables = dict(_VARIABLE.findall(tools))
@@ -143,6 +146,7 @@ def recognise(host: str, script: str, tools: str) -> RestoreScript:
         raise NotAllowed(
             f"The cluster-restore.sh on {host} is not one that this etcdtui knows, so it is not run.",
             "Use a newer etcdtui, or follow OpenShift's documentation of your release by hand.",
+            code=Refusal.UNKNOWN_SCRIPT,
         )
     return RestoreScript(does, stopped, kept)
 

@@ -14,7 +14,7 @@ from etcdtui.refusals import Refusal
 
 def ask_to_accept(risk: Acceptance) -> Step:
     return Step(
-        key=f"accept {risk.key}",
+        key=f"accept {risk.key} {risk.node}".rstrip(),
         title=risk.title,
         why=risk.sentence,
         gate=Gate(GateKind.PHRASE, risk.phrase, risk.sentence, action="Accept"),

@@ -19,6 +19,7 @@ from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import refuse_read_only
 from etcdtui.procedures.states import StepState
+from etcdtui.refusals import Refusal
 from etcdtui.remote import jobs
 from etcdtui.text import age, clean
 
@@ -64,18 +65,25 @@ class Interruptions:
         if run.cluster != self._cluster.name:
             name = clean(run.cluster)
             raise NotAllowed(
-                f"{title} is a run on {name}, not on {self._cluster.name}.", f"Try --cluster {name}."
+                f"{title} is a run on {name}, not on {self._cluster.name}.",
+                f"Try --cluster {name}.",
+                code=Refusal.OTHER_CLUSTER,
             )
         if run.alive:
             raise NotAllowed(
                 f"{title} is run by {clean(str(run.who))} right now, process {run.who.pid}.",
                 "Go on there, or end that one first.",
+                code=Refusal.BUSY,
             )
         if run.abandoned:
-            raise NotAllowed(f"{title} was abandoned: {clean(run.abandoned)}", "Start it again.")
+            raise NotAllowed(
+                f"{title} was abandoned: {clean(run.abandoned)}", "Start it again.", code=Refusal.RUN_ENDED
+            )
         if not run.resumable and not run.retriable:
             how = run.ending.value if run.ending else "over"
-            raise NotAllowed(f"{title} is {how}: {clean(run.sentence, 1000)}", "Start it again.")
+            raise NotAllowed(
+                f"{title} is {how}: {clean(run.sentence, 1000)}", "Start it again.", code=Refusal.RUN_ENDED
+            )
         return self._described(run)
 
     def resume(self, interruption: Interruption) -> Procedure:
@@ -96,14 +104,19 @@ class Interruptions:
         """Abandon the run; its locks are released in the background. Blocks while its hosts are asked. Raises
         NotAllowed without a reason, or while a command runs under its lock, and JournalError."""
         if not reason.strip():
-            raise NotAllowed("A reason is needed to abandon a procedure: whoever reads the journal will ask.")
+            raise NotAllowed(
+                "A reason is needed to abandon a procedure: whoever reads the journal will ask.",
+                code=Refusal.BAD_REQUEST,
+            )
         run = self._journal.read(interruption.id)
         if _locked(run):  # released, it would let another procedure in beside the command
             if self._cluster.read_only:
                 raise refuse_read_only(self._cluster.name)
             running = known_living(self._cluster.runner, unended(run.entries))
             if running:
-                raise NotAllowed(running, "Resume the run, to see how it ends or to stop it.")
+                raise NotAllowed(
+                    running, "Resume the run, to see how it ends or to stop it.", code=Refusal.BUSY
+                )
         self._journal.abandon(interruption.id, reason.strip(), self._cluster.now())
         run = self._journal.read(interruption.id)
         threading.Thread(target=lift_left, args=(run, self._cluster), name="unlock", daemon=True).start()

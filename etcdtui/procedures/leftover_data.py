@@ -13,12 +13,13 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.debug_pods import opening
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Procedure, Step, StepContext
 from etcdtui.procedures.host_query import look, unknown
 from etcdtui.procedures.move_aside import apart, stays_within
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.shell import script
 from etcdtui.text import clean, counted, listed
 
@@ -85,7 +86,9 @@ def plan(view: ClusterView, layout_of: Callable[[str], Layout], *, procedure_id:
     )
     mounted = [stays_within(name, layout_of(name)) for name, facts in having.items() if facts.data_mounted]
     if not decided:
-        raise NotAllowed(" ".join(mounted), "Delete on the host what you no longer need of it.")
+        raise NotAllowed(
+            " ".join(mounted), "Delete on the host what you no longer need of it.", code=Refusal.OWN_MOUNT
+        )
     return build(procedure_id, view.name, LeftoversDecision(decided), tuple(mounted))
 
 
@@ -131,7 +134,7 @@ def _state(decided: Leftovers, world: StepContext) -> tuple[str, ...] | None:
     return look(world, decided.host, argv, timeout=ASK)
 
 
-@deferred
+@precheck(Refusal.OWN_MOUNT)
 def _one_mount(world: StepContext, decided: Leftovers) -> CheckResult:
     state = _state(decided, world)
     if state is None:

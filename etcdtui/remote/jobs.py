@@ -20,6 +20,7 @@ from typing import Literal
 from etcdtui.config.user import user_name
 from etcdtui.errors import CommandFailed, ConfigError, NotAllowed, UnexpectedOutput
 from etcdtui.openshift.etcd_pod import is_exec
+from etcdtui.refusals import Refusal
 from etcdtui.remote.command_wrapping import split_sudo
 from etcdtui.remote.runner import Completed, Runner
 from etcdtui.shell import script
@@ -146,7 +147,9 @@ def forget(runner: Runner, job: Job, timeout: float) -> None:
     (state,), _ = _answer(runner, job, done, f"the record of the job {job.id} cannot be removed")
     if state == "running":
         raise NotAllowed(
-            f"The job {job.id} on {runner.host} still runs; its record stays.", "Cancel it first."
+            f"The job {job.id} on {runner.host} still runs; its record stays.",
+            "Cancel it first.",
+            code=Refusal.BUSY,
         )
 
 

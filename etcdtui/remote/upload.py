@@ -11,6 +11,7 @@ from typing import Final
 from etcdtui.errors import Cancelled, CommandFailed, NotAllowed, UnexpectedOutput, Unreachable
 from etcdtui.etcd.stderr_causes import last_words
 from etcdtui.local_files import Cancel, Meter, Progress, faults
+from etcdtui.refusals import Refusal
 from etcdtui.remote.download import host_digest
 from etcdtui.remote.runner import Runner, Stream
 from etcdtui.shell import script
@@ -101,6 +102,7 @@ class _Way:
                 raise NotAllowed(
                     f"{self._target} on {host} is there already and is another file; it is not overwritten.",
                     "Look at it, and move it away if it is not wanted.",
+                    code=Refusal.FILE_EXISTS,
                 )
             return
         arrived = int(there) if there.isdigit() else 0

@@ -10,6 +10,7 @@ from pathlib import Path
 from etcdtui.errors import NotAllowed
 from etcdtui.local_files import Cancel, Progress
 from etcdtui.model.backups.retention import Rule
+from etcdtui.refusals import Refusal
 from etcdtui.stores.base import Item, Store
 from etcdtui.text import listed
 
@@ -58,4 +59,5 @@ class BackupLocations:
         raise NotAllowed(
             f"{self.cluster} has no store called {name}; configured: {known}.",
             "Name it in clusters.toml, or leave it out.",
+            code=Refusal.BAD_REQUEST,
         )

@@ -13,6 +13,7 @@ from typing import NewType, Protocol
 from etcdtui.errors import Cancelled, ConfigError, EtcdTuiError, NotAllowed
 from etcdtui.local_files import BLOCK, Cancel, Meter, Progress, sha256_of
 from etcdtui.model.backups.manifest import File
+from etcdtui.refusals import Refusal
 from etcdtui.text import clean
 
 SILENCE = 60.0
@@ -154,6 +155,7 @@ def upload(
                 f"{item.path} is not what was verified: its SHA-256 is another. "
                 f"It is not sent to {store.name}.",
                 "Bring the backup off the cluster again.",
+                code=Refusal.FILE_CHANGED,
             )
         before = store.stat(item.name)
         if before is None:
@@ -279,6 +281,7 @@ def taken(store: str, name: str) -> NotAllowed:
     return NotAllowed(
         f"{store} has another object called {name}; it is not overwritten.",
         "Look at it there, and move it away if it is not wanted.",
+        code=Refusal.FILE_EXISTS,
     )
 
 

@@ -18,6 +18,7 @@ from etcdtui.errors import Cancelled, ConfigError, EtcdTuiError, NotAllowed
 from etcdtui.local_files import Cancel, Landing, LocalFault, Meter, Progress, faults, room_for, sha256_of
 from etcdtui.model.backups.file_names import AGE
 from etcdtui.model.backups.manifest import SUFFIX, File
+from etcdtui.refusals import Refusal
 from etcdtui.stores.base import Item
 from etcdtui.text import clean
 
@@ -199,6 +200,7 @@ def _changed(path: Path) -> NotAllowed:
     return NotAllowed(
         f"{path} is not what was verified: its SHA-256 is another. It is not encrypted.",
         "Bring the backup off the cluster again.",
+        code=Refusal.FILE_CHANGED,
     )
 
 

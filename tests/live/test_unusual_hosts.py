@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.model.cluster.health import Level, MemberState
-from etcdtui.procedures.backup.choose_host import obstacle
+from etcdtui.procedures.backup.choose_host import refuse_backup
 from tests.live.lab_client import LabClient
 from tests.live.labs import Lab
 from tests.live.test_topologies import said
@@ -64,7 +64,7 @@ def test_an_alarm_forbids_no_backup(lab: Lab, cluster: Watched, tmp_path: Path) 
     try:
         seen = cluster.until(lambda seen: seen.member(HOST).state is MemberState.ALARM)
         assert seen.health.level is Level.DEGRADED
-        assert obstacle(seen.view) is None
+        refuse_backup(seen.view)
         done = said(tmp_path, "backup", "--yes", "--config", str(lab.config))
         assert done.returncode == 0, done.stdout + done.stderr
     finally:

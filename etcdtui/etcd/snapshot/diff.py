@@ -18,6 +18,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.etcd.key_pages import LiveKey
 from etcdtui.etcd.snapshot.contents import Contents, Entry
 from etcdtui.model.backups.contents import Change, Comparison
+from etcdtui.refusals import Refusal
 from etcdtui.text import grouped
 
 MOST: Final = 500_000  # maximum number of differing keys in memory
@@ -79,6 +80,7 @@ def _bounded(gone: dict[bytes, tuple[int, int]], came: dict[bytes, tuple[int, in
         raise NotAllowed(
             f"More than {grouped(most)} keys differ: these are hardly of one cluster.",
             "Compare their contents by kind and namespace instead.",
+            code=Refusal.OVER_LIMIT,
         )
 
 

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 
 from etcdtui.model.advice.reasons import Reason, no, ok, warn
 from etcdtui.model.cluster.platform import ApiFacts, NodeFacts, NodeUpdate, PoolFacts
+from etcdtui.refusals import Refusal
 from etcdtui.text import clean, counted
 
 
@@ -20,7 +21,7 @@ def departures(facts: ApiFacts, name: str) -> Iterator[Reason]:
     others = [f"{one.reason} {one.step}" for one in leaving(facts) if one.node != name]
     # A departing node already explains why its pool is updating.
     rolling = [] if others else [why for pool in facts.pools or () if (why := _rollout(pool, facts, own))]
-    yield from map(no, others or rolling)
+    yield from (no(sentence, Refusal.UPDATE_RUNNING) for sentence in others or rolling)
     if own is not None:
         yield from _itself(own)
     for pool in facts.pools or ():

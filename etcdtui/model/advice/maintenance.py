@@ -167,13 +167,16 @@ def _quorum(case: _Case) -> Iterator[Reason]:
     listed_at = case.view.members
     if listed_at.current(case.view.now, FRESH_ETCDCTL) is None or not case.row.member.listed:
         when = f"is {age(listed_at.age(case.view.now))} old" if listed_at.at else "is not known yet"
-        yield no(f"The member list {when}.")
+        yield no(f"The member list {when}.", Refusal.STALE_DATA)
     rest = case.rest
     without = f"{rest.healthy} of {counted(rest.voters, 'member')} healthy without {case.name}"
     if rest.voters == 1 and not case.row.member.learner:
-        yield no(f"{case.name} is the only member: the whole cluster stops while it is down.")
+        yield no(
+            f"{case.name} is the only member: the whole cluster stops while it is down.",
+            Refusal.QUORUM_AT_RISK,
+        )
     elif not rest.present:
-        yield no(f"Quorum would be lost: {without}, {rest.needed} needed.")
+        yield no(f"Quorum would be lost: {without}, {rest.needed} needed.", Refusal.QUORUM_AT_RISK)
     elif case.row.member.learner:
         yield ok(f"{case.name} is a learner: the quorum does not change.")
     else:
@@ -183,7 +186,7 @@ def _quorum(case: _Case) -> Iterator[Reason]:
 def _itself(case: _Case) -> Iterator[Reason]:
     state = case.row.state
     if state in {MemberState.UNKNOWN, MemberState.FOREIGN}:
-        yield no(f"{case.name} {in_words(state)}.")
+        yield no(f"{case.name} {in_words(state)}.", Refusal.MEMBER_UNHEALTHY)
     elif state not in {MemberState.HEALTHY, MemberState.LEARNER}:
         yield warn(f"{case.name} {in_words(state)} already.")
 
@@ -200,9 +203,12 @@ def _the_others(case: _Case) -> Iterator[Reason]:
         if not row.well or not row.current:
             yield _refuse_for(case.view, case.health, row)
         elif row.lag is None:
-            yield no(f"The lag of {name} is unknown.")
+            yield no(f"The lag of {name} is unknown.", Refusal.STALE_DATA)
         elif row.lag > LAGGING:
-            yield no(f"{name} is {grouped(row.lag)} entries behind: wait until it has caught up.")
+            yield no(
+                f"{name} is {grouped(row.lag)} entries behind: wait until it has caught up.",
+                Refusal.MEMBER_UNHEALTHY,
+            )
         elif row.state is MemberState.SLOW:
             yield warn(f"{name} is slow, and gets more load while {case.name} is down.")
         else:
@@ -219,9 +225,9 @@ def _leadership(case: _Case) -> Iterator[Reason]:
     named = {row.status.leader_id for row in case.health.members if row.current and row.status} - {0}
     leader = case.health.leader
     if len(named) > 1:
-        yield no("The members report different leaders: wait for the election.")
+        yield no("The members report different leaders: wait for the election.", Refusal.NO_LEADER)
     elif leader is None:
-        yield no("The leader is unknown.")
+        yield no("The leader is unknown.", Refusal.NO_LEADER)
     elif not case.others:
         return
     elif leader.member.id != case.row.member.id:
@@ -239,7 +245,7 @@ def _alarms(case: _Case) -> Iterator[Reason]:
     statuses = [row.status for row in case.health.members if row.current and row.status]
     kinds = {kind for status in statuses for kind in status.alarms}
     if kinds:
-        yield no(f"Alarm {listed(sorted(kinds))} is active: clear it first, see the findings.")
+        yield no(f"Alarm {listed(sorted(kinds))} is active: clear it first, see the findings.", Refusal.ALARM)
     else:
         yield ok("No alarm is active.")
 
@@ -257,7 +263,7 @@ def _platform(case: _Case) -> Iterator[Reason]:
             if problem is None and view.api.at is None
             else f"is not responding{reason}"
         )
-        yield no(f"Rollouts and nodes cannot be checked: the API {how}.")
+        yield no(f"Rollouts and nodes cannot be checked: the API {how}.", Refusal.NO_API)
         return
     yield from departures(facts, case.row.member.name)
     yield from _rollouts(facts)
@@ -270,9 +276,11 @@ def _rollouts(facts: ApiFacts) -> Iterator[Reason]:
     missing = [name for name in OPERATORS if all(o.name != name for o in facts.operators)]
     if barring:
         word = "operator is" if len(barring) == 1 else "operators are"
-        yield no(f"The {listed(barring)} {word} rolling out: wait until it has finished.")
+        yield no(
+            f"The {listed(barring)} {word} rolling out: wait until it has finished.", Refusal.ROLLOUT_RUNNING
+        )
     if missing:
-        yield no(f"The rollout state of {listed(missing)} could not be read from the API.")
+        yield no(f"The rollout state of {listed(missing)} could not be read from the API.", Refusal.NO_API)
     if facts.updating:
         to = clean(facts.version, 40)
         yield warn(f"OpenShift is being updated to {to}: operators restart etcd and reboot nodes.")
@@ -290,7 +298,7 @@ def _nodes(case: _Case, facts: ApiFacts) -> Iterator[Reason]:
         if not node.ready:
             good = False
             said = f"The node {clean(node.name, 100)} is not Ready"
-            yield warn(f"{said} already.") if node.name == mine else no(f"{said}.")
+            yield warn(f"{said} already.") if node.name == mine else no(f"{said}.", Refusal.NODE_NOT_READY)
     for row in case.health.members:
         name = row.member.name
         if not row.member.started:
@@ -298,13 +306,13 @@ def _nodes(case: _Case, facts: ApiFacts) -> Iterator[Reason]:
             continue
         if name not in known:
             good = False
-            yield no(f"The API has no node {row.member.label}.")
+            yield no(f"The API has no node {row.member.label}.", Refusal.NODE_NOT_READY)
         if not pod_ready(facts, name):
             good = False
             pod = facts.pod_on(name)
             said = f"{pod.ready}/{pod.containers} ready" if pod else "not known"
             word = f"The etcd pod on {row.member.label} is {said}"
-            yield warn(f"{word} already.") if name == mine and pod else no(f"{word}.")
+            yield warn(f"{word} already.") if name == mine and pod else no(f"{word}.", Refusal.NODE_NOT_READY)
     bare = sorted(set(known) - {row.member.name for row in case.health.members})
     if bare:
         yield warn(f"No etcd member runs on {listed([clean(name, 100) for name in bare])}.")
@@ -328,13 +336,16 @@ def _backup(case: _Case) -> Iterator[Reason]:
             yield ok(f"The last verified backup off the cluster is {where}.")
         else:
             limit = f"the limit is {age(view.max_backup_age)}"
-            yield no(f"The last verified backup off the cluster is {where}, {limit}: {first}.{blind}")
+            yield no(
+                f"The last verified backup off the cluster is {where}, {limit}: {first}.{blind}",
+                Refusal.NO_BACKUP,
+            )
         return
     last_one = last_proven(view)
     only = f" The last one is on {listed(last_one.places)} only." if last_one else ""
     ahead = next((f" The one of {b.stamp} is dated in the future." for b in off), "")
     only += ahead if all(b.age(view.now) is None for b in off) else ""
-    yield no(f"No verified backup off the cluster: {first}.{only}{blind}")
+    yield no(f"No verified backup off the cluster: {first}.{only}{blind}", Refusal.NO_BACKUP)
 
 
 def _labels(view: ClusterView, backup: Backup) -> list[str]:
@@ -355,7 +366,7 @@ def _changes(case: _Case) -> Iterator[Reason]:
         if lock.over or lock.stale:
             yield warn(f"An interrupted procedure: {lock.sentence}")
         else:
-            yield no(f"A procedure is running: {lock.sentence} Wait until it has ended.")
+            yield no(f"A procedure is running: {lock.sentence} Wait until it has ended.", Refusal.BUSY)
 
 
 def _work(case: _Case) -> Iterator[Reason]:
@@ -369,7 +380,9 @@ def _work(case: _Case) -> Iterator[Reason]:
         if any(job.startswith("backup-") for job in jobs):
             busy.add(host.name)
         elif jobs and own is not None and host.name == own.name:
-            yield no(f"A job of etcdtui runs on {host.name} ({clean(jobs[0], 100)}): wait for it.")
+            yield no(
+                f"A job of etcdtui runs on {host.name} ({clean(jobs[0], 100)}): wait for it.", Refusal.BUSY
+            )
         if facts is None and (own is None or host.name != own.name):
             all_seen = False
             yield warn(f"Running backups on {host.name} are unknown: it is unreachable.")
@@ -378,9 +391,9 @@ def _work(case: _Case) -> Iterator[Reason]:
         all_seen = False
         yield warn(f"Running backups on {listed(hidden)} are unknown: only the API leads there.")
     if busy:
-        yield no(f"A backup is running on {listed(sorted(busy))}: wait for it.")
+        yield no(f"A backup is running on {listed(sorted(busy))}: wait for it.", Refusal.BUSY)
     if own is None or own.facts.current(view.now, FRESH_HOST) is None:
-        yield no(f"Running backups on {case.name} are unknown: its host is unreachable.")
+        yield no(f"Running backups on {case.name} are unknown: its host is unreachable.", Refusal.STALE_DATA)
     elif all_seen and not busy:
         yield ok("No backup is running.")
 
@@ -388,7 +401,7 @@ def _work(case: _Case) -> Iterator[Reason]:
 def _keeper(case: _Case) -> Iterator[Reason]:
     other = keeper(case.view)
     if other is not None:
-        yield no(f"{other.why}. {other.hint}")
+        yield no(f"{other.why}. {other.hint}", Refusal.MANAGED_ELSEWHERE)
 
 
 _RULES: tuple[Callable[[_Case], Iterator[Reason]], ...] = (

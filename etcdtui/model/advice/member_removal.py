@@ -17,6 +17,7 @@ from etcdtui.model.cluster.surplus_member import surplus
 from etcdtui.model.cluster.view import ClusterView, Transport
 from etcdtui.model.members import Member
 from etcdtui.model.write_keys import WriteKey
+from etcdtui.refusals import Refusal
 from etcdtui.text import age, listed
 
 NO_QUORUM = "the cluster has no quorum"
@@ -51,20 +52,22 @@ def mark_verdict(
     voting = [r.member.id for r in rows if r.votes]
     if row is None:
         verdict = may_remove(members, voting, target)
-        return Removal(verdict.allowed, verdict.reason, short=verdict.reason)
+        return Removal(verdict.allowed, verdict.reason, code=verdict.code, short=verdict.reason)
     name = row.member.label
     sums = without(members, voting, target)
     told = f"Members: {sums}."
 
-    def refused(why: str, hint: str = "") -> Removal:
+    def refused(why: str, hint: str = "", code: Refusal = Refusal.QUORUM_AT_RISK) -> Removal:
         short = f"Cannot remove {name}: {why}."
-        return Removal(False, f"{short} {told}", short=short, sums=told, hint=hint)
+        return Removal(False, f"{short} {told}", code=code, short=short, sums=told, hint=hint)
 
     hindrance = _hindrance(view, rows, now)
     if hindrance:
         restore = WriteKey.RESTORE.shown(view.read_only)
         back_first = f"Bring the quorum back first: enter on a failed member, or {restore}."
-        return refused(hindrance, back_first if hindrance == NO_QUORUM else "")
+        if hindrance == NO_QUORUM:
+            return refused(hindrance, back_first, Refusal.NO_QUORUM)
+        return refused(hindrance, code=Refusal.READ_ONLY if view.read_only else Refusal.STALE_DATA)
     unneeded = surplus(view, row.member)
     first = next((r for r in rows if r is not row and _failed(r) and surplus(view, r.member)), None)
     if first is not None and not unneeded and quorum_of(members, voting).present:
@@ -73,9 +76,9 @@ def mark_verdict(
     if earlier:
         turn = _turn(view, row, earlier)
         reason = f"Waits: {turn}. {told}"
-        return Removal(False, reason, short=f"Waits: {turn}.", sums=told, waits=True)
+        return Removal(False, reason, code=Refusal.BUSY, short=f"Waits: {turn}.", sums=told, waits=True)
     if row.state is MemberState.UNKNOWN:
-        return refused("its state is unknown")
+        return refused("its state is unknown", code=Refusal.STALE_DATA)
     verdict = may_remove(members, voting, target)
     if not verdict.allowed:
         others = [r for r in rows if r.member.id != target and not r.member.learner and not r.votes]
@@ -84,7 +87,9 @@ def mark_verdict(
         why = _lost(members, voting, target) + (f" ({failed})" if failed else "")
         short = f"Cannot remove {name}: {why}."
         hint = f"Repair {listed([r.member.label for r in others])} first: enter on its row." if others else ""
-        return Removal(False, f"{verdict.reason}{beside}", short=short, sums=told, hint=hint)
+        return Removal(
+            False, f"{verdict.reason}{beside}", code=verdict.code, short=short, sums=told, hint=hint
+        )
     coming = [r.member.label for r in rows if r.member.learner and not row.member.learner]
     if coming:
         return refused(f"{listed(coming)} is a learner, wait until it votes")

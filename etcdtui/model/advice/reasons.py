@@ -21,7 +21,7 @@ class Weight(StrEnum):
 class Reason:
     weight: Weight
     sentence: str
-    code: Refusal = Refusal.UNSPECIFIED  # of a NO
+    code: Refusal | None = None  # of a NO
     way: WayOn | None = None
 
 
@@ -33,5 +33,5 @@ def warn(sentence: str) -> Reason:
     return Reason(Weight.WARNING, sentence)
 
 
-def no(sentence: str, code: Refusal = Refusal.UNSPECIFIED) -> Reason:
+def no(sentence: str, code: Refusal) -> Reason:
     return Reason(Weight.NO, sentence, code)

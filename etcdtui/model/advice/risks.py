@@ -19,6 +19,7 @@ class Acceptance:
     title: str
     sentence: str
     phrase: str
+    node: str = ""  # where several nodes may have this risk
 
 
 def list_disturbances(view: ClusterView, node: str = "") -> tuple[Acceptance, ...]:
@@ -42,7 +43,9 @@ def _describe_node(node: NodeFacts) -> Acceptance:
         code, what, state = Refusal.UPDATE_RUNNING, "update", "failed to update, and may reboot"
     else:
         code, what, state = Refusal.UPDATE_RUNNING, "update", "is being updated, and may reboot"
-    return Acceptance(code, f"Accept the stuck {what} of {name}", f"{name} {state}.", f"{name} is stuck")
+    return Acceptance(
+        code, f"Accept the stuck {what} of {name}", f"{name} {state}.", f"{name} is stuck", name
+    )
 
 
 def describe_defect(cluster: str, defect: str) -> Acceptance:

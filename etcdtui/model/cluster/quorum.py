@@ -75,14 +75,18 @@ def may_remove(members: Collection[Member], healthy: Collection[int], target: in
     """
     member = next((m for m in members if m.id == target), None)
     if member is None:
-        return CheckResult(False, f"There is no member {target:x} in the member list.")
+        return CheckResult(
+            False, f"There is no member {target:x} in the member list.", code=Refusal.STATE_CHANGED
+        )
     now = quorum_of(members, healthy)
     sums = without(members, healthy, target)
     rest = [m for m in members if m.id != target]
     after = quorum_of(rest, healthy)
 
     def no(why: str) -> CheckResult:
-        return CheckResult(False, f"Cannot remove {member.label}: {why}. Members: {sums}.")
+        return CheckResult(
+            False, f"Cannot remove {member.label}: {why}. Members: {sums}.", code=Refusal.QUORUM_AT_RISK
+        )
 
     if not after.voters:
         return no("it is the last voting member")

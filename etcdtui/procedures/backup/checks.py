@@ -9,21 +9,20 @@ from etcdtui.model.cluster.view import FRESH_API
 from etcdtui.procedures.backup import choose_host as choice
 from etcdtui.procedures.backup import verify_on_host as proof
 from etcdtui.procedures.backup.decision import BackupDecision
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, StepContext
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.text import age, listed, size
 
 ROOT = 15.0  # seconds for checking root access
 YOUNG = 24 * 3600.0  # seconds after an installation until its first certificates have been renewed
 
 
-@deferred
+@precheck(Refusal.NO_HOST)
 def still_right(world: StepContext, decided: BackupDecision) -> CheckResult:
     view = world.view()
-    stop = choice.obstacle(view)
-    if stop is not None:
-        return CheckResult(False, " ".join(stop))
+    choice.refuse_backup(view)
     host = next((h for h in view.hosts if h.name == decided.host), None)
     if host is None:
         return CheckResult(False, f"{decided.host} is no longer known as a host of {view.name}.")
@@ -38,7 +37,7 @@ def still_right(world: StepContext, decided: BackupDecision) -> CheckResult:
     )
 
 
-@deferred
+@precheck(Refusal.NO_ACCESS)
 def root(world: StepContext, decided: BackupDecision) -> CheckResult:
     host, script = decided.host, decided.script
     done = world.runner(host).run((*decided.layout.sudo, "test", "-x", script), timeout=ROOT)

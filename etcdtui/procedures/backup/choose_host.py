@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import IntEnum, auto
 
+from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.departures import leaving
 from etcdtui.model.advice.member_return import pod_ready
 from etcdtui.model.cluster.health import Level, MemberHealth, MemberState, advise_access, judge
@@ -16,6 +17,7 @@ from etcdtui.model.cluster.view import FRESH_API, FRESH_HOST, ClusterView, HostV
 from etcdtui.model.findings.hosts import ours_is_off
 from etcdtui.model.problems import Fault
 from etcdtui.openshift.paths import Layout
+from etcdtui.refusals import Refusal
 from etcdtui.text import age, clean, listed, milliseconds, size
 
 RESERVE = 100 * 1024 * 1024  # bytes that must stay free besides twice the database
@@ -60,40 +62,40 @@ def needed(view: ClusterView) -> int:
     return 2 * max(sizes, default=0) + RESERVE
 
 
-def obstacle(view: ClusterView) -> tuple[str, str] | None:
-    """The reason why no backup can be taken on any host now, and the remedy; None if there is none."""
+def refuse_backup(view: ClusterView) -> None:
+    """Raises NotAllowed if no backup can be taken on any host now."""
     other = keeper(view)
     if other is not None and other.hosted:
-        return f"No backup of {view.name} can be taken from here: {other.why}.", other.hint
+        message = f"No backup of {view.name} can be taken from here: {other.why}."
+        raise NotAllowed(message, other.hint, code=Refusal.MANAGED_ELSEWHERE)
     health = judge(view)
     if health.level is Level.NO_QUORUM:
-        return (
+        raise NotAllowed(
             f"{view.name} has no quorum: {health.sentence} cluster-backup.sh is for a cluster that works.",
             "Before anything else is tried, keep a copy of the folder /var/lib/etcd/member of every host.",
+            code=Refusal.NO_QUORUM,
         )
     if not view.speaking and (advice := advise_access(view)):
-        return f"Cannot back up {view.name}: this login has no access to etcd.", advice
+        message = f"Cannot back up {view.name}: this login has no access to etcd."
+        raise NotAllowed(message, advice, code=Refusal.NO_ACCESS)
     if health.level is Level.UNKNOWN:
-        return (
+        raise NotAllowed(
             f"It is not known whether {view.name} is healthy: {health.sentence}",
             "Wait until its members are shown, then try again.",
+            code=Refusal.STALE_DATA,
         )
-    rolling = _rolling(view)
-    if rolling:
-        names = listed(rolling)
-        one = len(rolling) == 1
-        return (
-            f"The {'operator' if one else 'operators'} {names} {'is' if one else 'are'} rolling out a change "
-            "(Progressing), and a backup taken meanwhile may not fit together.",
-            "Wait until the rollout has ended; cluster-backup.sh would refuse too.",
+    if rolling := _rolling(view):
+        subject = f"operator {rolling[0]} is" if len(rolling) == 1 else f"operators {listed(rolling)} are"
+        raise NotAllowed(
+            f"The {subject} rolling out a change (Progressing), and a backup taken meanwhile may not fit "
+            "together.",
+            "Wait until the rollout has ended. If it is stuck, force one on a control plane node: "
+            f"sudo cluster-backup.sh --force {Layout().backups}",
+            code=Refusal.ROLLOUT_RUNNING,
         )
-    writing = _writing(view)
-    if writing:
-        return (
-            f"A backup is being taken on {listed(writing)} right now; two at once only slow etcd down.",
-            "Wait until it has ended.",
-        )
-    return None
+    if writing := _writing(view):
+        message = f"A backup is being taken on {listed(writing)} right now; two at once only slow etcd down."
+        raise NotAllowed(message, "Wait until it has ended.", code=Refusal.BUSY)
 
 
 def api_word(view: ClusterView) -> str:

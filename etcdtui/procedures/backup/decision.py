@@ -13,6 +13,7 @@ from etcdtui.model.backups.retention import Rule
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup import verify_on_host as proof
 from etcdtui.procedures.engine.procedure import StepContext
+from etcdtui.refusals import Refusal
 from etcdtui.stores.backup_locations import BackupLocations
 
 
@@ -74,6 +75,7 @@ class BackupDecision:
             raise NotAllowed(
                 f"The backup {self.stamp or 'of this run'} is no longer in {self.folder} on {self.host}.",
                 "Somebody removed it: take another one.",
+                code=Refusal.NO_BACKUP,
             )
         return found
 

@@ -112,7 +112,11 @@ def prove_here(world: StepContext, report: Reporter, homes_of: FoldersOf) -> Che
     folder = homes_of(world).folder
     arrival = Arrival.of(folder)
     if arrival is None:
-        raise NotAllowed(f"Nothing was brought to {folder} by etcdtui.", "Bring it off the cluster again.")
+        raise NotAllowed(
+            f"Nothing was brought to {folder} by etcdtui.",
+            "Bring it off the cluster again.",
+            code=Refusal.NO_BACKUP,
+        )
     with alone_in(folder):
         return _prove(world, report, folder, arrival)
 

@@ -15,6 +15,7 @@ from etcdtui.procedures.backup.plan import look_at_files, off_the_cluster
 from etcdtui.procedures.engine.debug_pods import opening
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.planning import PlanContext
+from etcdtui.refusals import Refusal
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.text import listed, size
 
@@ -33,7 +34,7 @@ class DownloadRequest:
         view, cluster = context.view, context.cluster
         found = next((b for b in view.backups if (b.stamp, b.host) == (self.stamp, self.host)), None)
         if found is None:
-            raise NotAllowed(f"The backup {self.stamp} is no longer on {self.host}.")
+            raise NotAllowed(f"The backup {self.stamp} is no longer on {self.host}.", code=Refusal.NO_BACKUP)
         name = context.new_id(KIND)
         return opening(
             plan(view, cluster.layout_of, cluster.backup_locations, found, procedure_id=name), view
@@ -53,6 +54,7 @@ def plan(
         raise NotAllowed(
             f"The backup {backup.stamp} on {backup.host} is incomplete: {backup.completeness.value}.",
             "Take another one.",
+            code=Refusal.BAD_BACKUP,
         )
     layout = layout_of(backup.host)
     # It may be in a folder other than the configured one.

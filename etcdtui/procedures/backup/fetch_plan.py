@@ -15,6 +15,7 @@ from etcdtui.procedures.backup import fetch_steps
 from etcdtui.procedures.backup.fetch_steps import Wanted
 from etcdtui.procedures.engine.procedure import LocalWork, Procedure, Step
 from etcdtui.procedures.planning import PlanContext
+from etcdtui.refusals import Refusal
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.text import listed, size
 
@@ -46,12 +47,15 @@ def named(view: ClusterView, stamp: str, store: str | None = None) -> Backup:
         raise NotAllowed(
             f"No backup is called {stamp}.{more}",
             "Take a time stamp as etcdtui backups shows it, 2026-11-23_020004.",
+            code=Refusal.NO_BACKUP,
         )
     there = [b for b in found if _store_copies(b, store)]
     if len(there) > 1:
         places = listed([", ".join(b.places) for b in there])
         raise NotAllowed(
-            f"Several different backups are called {stamp}: {places}.", "Name the store with --store."
+            f"Several different backups are called {stamp}: {places}.",
+            "Name the store with --store.",
+            code=Refusal.SEVERAL_BACKUPS,
         )
     return there[0] if there else found[0]
 
@@ -68,7 +72,9 @@ def plan(
     """Download ``backup`` from ``store`` (default: the best one that has it). Raises NotAllowed."""
     here = backup.copy_in(HERE)
     if here is not None and here.proven and not here.encrypted:
-        raise NotAllowed(f"The backup {backup.stamp} is on this machine already, and verified.")
+        raise NotAllowed(
+            f"The backup {backup.stamp} is on this machine already, and verified.", code=Refusal.NOTHING_TO_DO
+        )
     copy = _chosen(view, locations, backup, store)
     name = copy.place.name
     wanted = Wanted(
@@ -109,6 +115,7 @@ def _chosen(view: ClusterView, locations: BackupLocations, backup: Backup, store
         raise NotAllowed(
             f"The backup {backup.stamp} is not in {where}, it is in {listed(backup.places)}.",
             "To copy it from a host, press b in its details on the screen.",
+            code=Refusal.NO_BACKUP,
         )
     whole = [copy for copy in found if copy.proven]
     if not whole:
@@ -116,6 +123,7 @@ def _chosen(view: ClusterView, locations: BackupLocations, backup: Backup, store
         raise NotAllowed(
             f"The copy of {backup.stamp} in {first.place.label} cannot be relied on: {_lacking(first)}",
             "Take another place, or another backup.",
+            code=Refusal.BAD_BACKUP,
         )
     listed_now = {seen.place for seen in view.places if seen.listed}
     order = [configured.name for configured in locations.stores]

@@ -70,6 +70,7 @@ def identity_of(store: ConfiguredStore, asked: str) -> Path:
         raise NotAllowed(
             f"What is in {store.name} is encrypted with age, and no identity is known that opens it.",
             'Name its file: age_identity = "~/key.txt" in clusters.toml, or --identity FILE.',
+            code=Refusal.ENCRYPTED,
         )
     return path
 
@@ -169,7 +170,9 @@ def prove_here(world: StepContext, report: Reporter, wanted: Wanted) -> CheckRes
 def _prove(world: StepContext, wanted: Wanted, folder: Path, report: Reporter) -> CheckResult:
     fetched_manifest = _noted(folder)
     if fetched_manifest is None:
-        raise NotAllowed(f"Nothing was fetched to {folder} by etcdtui.", "Fetch it again.")
+        raise NotAllowed(
+            f"Nothing was fetched to {folder} by etcdtui.", "Fetch it again.", code=Refusal.NO_BACKUP
+        )
     digests = {file.name: file.sha256 for file in fetched_manifest.files}
     if {stamp_of(name) for name in digests} != {wanted.stamp}:
         said = f"{folder} does not hold the backup {clean(wanted.stamp)}: {clean(', '.join(digests))}."
@@ -207,6 +210,7 @@ def _manifest_there(store: Store, wanted: Wanted) -> tuple[bytes, Manifest]:
         raise NotAllowed(
             f"The backup {wanted.stamp} in {store.name} was never verified with both files.",
             "Take another one.",
+            code=Refusal.BAD_BACKUP,
         )
     return raw, manifest
 
@@ -221,7 +225,9 @@ def _pieces(store: Store, wanted: Wanted, manifest: Manifest) -> list[_Piece]:
         there, sealed = store.stat(name), known.get(file.name + AGE)
         if there is None:
             raise NotAllowed(
-                f"{store.name} has no {name} any more.", "Take another place, or another backup."
+                f"{store.name} has no {name} any more.",
+                "Take another place, or another backup.",
+                code=Refusal.FILE_CHANGED,
             )
         if sealed is not None and sealed.size != there.size:
             raise WrongDigest(

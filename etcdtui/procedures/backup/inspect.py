@@ -27,6 +27,7 @@ from etcdtui.model.backups.verification import Check, Outcome, Proof, ResourcesP
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.procedures.backup.manifests import correct, refute
+from etcdtui.refusals import Refusal
 
 if TYPE_CHECKING:
     from etcdtui.procedures.backup.rehearsal import Rehearsed
@@ -105,6 +106,7 @@ def snapshot_here(backup: Backup) -> Path:
         raise NotAllowed(
             f"The backup {backup.stamp} is not on this machine, so nothing can be looked up in it.",
             "Copy it to this machine first.",
+            code=Refusal.NO_BACKUP,
         )
     return Path(copy.set.directory) / copy.set.snapshot.name
 

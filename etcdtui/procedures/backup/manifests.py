@@ -23,6 +23,7 @@ from etcdtui.model.backups.origin import Origin, RunningCluster, identify
 from etcdtui.model.backups.verification import Check, Proof, ResourcesProof
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.model.cluster_version import ClusterVersion
+from etcdtui.refusals import Refusal
 from etcdtui.remote.download import host_digest
 from etcdtui.remote.runner import Runner
 from etcdtui.shell import script
@@ -54,7 +55,9 @@ def manifest_of(
     """
     facts = proof.facts
     if facts is None:
-        raise NotAllowed(f"{proof.name} does not say what it holds, so it gets no manifest.")
+        raise NotAllowed(
+            f"{proof.name} does not say what it holds, so it gets no manifest.", code=Refusal.BAD_BACKUP
+        )
     api = view.api.current(view.now, FRESH_API)
     listed = view.members.value
     host = next((h for h in view.hosts if h.name == made.host), None)
@@ -164,6 +167,7 @@ def note_copy(path: Path, copied: Manifest, copy: Copy) -> None:
                 f"While it was copied to {copy.place}, the backup in {path.parent} was found to be bad, or "
                 f"was removed: the copy in {copy.place} gets no manifest, and does not count.",
                 "Verify it again (v in its details, or etcdtui verify), or take another backup.",
+                code=Refusal.FILE_CHANGED,
             )
         replace_with(path, with_copy(now, copy))
 
@@ -185,6 +189,7 @@ def kept_as_written(folder: Path) -> tuple[Path, Manifest, bytes]:
         raise NotAllowed(
             f"{folder} has {'more than one' if files else 'no'} manifest: its backup is not verified.",
             "Resume the run that copied it (etcdtui resume), or copy it from the cluster again.",
+            code=Refusal.BAD_BACKUP,
         )
     with faults(f"{files[0]} cannot be read"):
         raw = files[0].read_bytes()
@@ -220,7 +225,9 @@ def raw_in(store: Store, name: str) -> bytes:
             raw += block
             if len(raw) > LARGEST:
                 raise NotAllowed(
-                    f"{name} of {store.name} is far too large for a manifest.", "Look at it there."
+                    f"{name} of {store.name} is far too large for a manifest.",
+                    "Look at it there.",
+                    code=Refusal.OVER_LIMIT,
                 )
     return bytes(raw)
 

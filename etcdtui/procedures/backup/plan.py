@@ -38,6 +38,7 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.text import age, clean, listed, size
 
@@ -66,6 +67,7 @@ class BackupRequest:
                 raise NotAllowed(
                     f"{who}, is at it already: “{clean(run.title)}” began {ago} ago.",
                     "Wait for its end, or end that one first.",
+                    code=Refusal.BUSY,
                 )
         locations = context.cluster.backup_locations
         without_stores = self.stores is None and not locations.stores
@@ -98,9 +100,7 @@ def plan(
 
     Raises NotAllowed.
     """
-    stop = choice.obstacle(view)
-    if stop is not None:
-        raise NotAllowed(*stop)
+    choice.refuse_backup(view)
     chosen = [store.name for store in locations.stores] if stores is None else list(dict.fromkeys(stores))
     for name in chosen:
         locations.store(name)
@@ -172,7 +172,9 @@ def _choose(
         known = f"known are {listed([h.name for h in view.hosts])}" if view.hosts else "no host is known"
         asked = f"{wanted} is no host of {view.name}" if wanted else f"No host of {view.name} can be used"
         raise NotAllowed(
-            f"{asked}: {known}.", "Name the control plane hosts in clusters.toml, or one with --ssh."
+            f"{asked}: {known}.",
+            "Name the control plane hosts in clusters.toml, or one with --ssh.",
+            code=Refusal.BAD_REQUEST,
         )
     good: list[choice.Candidate] = []
     bad: list[choice.Unfit] = []
@@ -186,7 +188,9 @@ def _choose(
         looked = listed([h.name for h in hosts])
         why = "; ".join(dict.fromkeys(one.why for one in bad))
         hint = _hint(min(one.lack for one in bad), layout_of(hosts[0].name))
-        raise NotAllowed(f"No backup can be taken now. Looked at {looked}: {why}.", hint)
+        raise NotAllowed(
+            f"No backup can be taken now. Looked at {looked}: {why}.", hint, code=Refusal.NO_HOST
+        )
     best = min(good, key=lambda c: c.rank)
     folder = layout_of(best.host.name).at(layout_of(best.host.name).backups)
     reasons = choice.why_chosen(best, [c for c in good if c is not best], need, folder)

@@ -13,6 +13,7 @@ from etcdtui.procedures.backup.prune_steps import REMOVED, Thinning, sure_of_the
 from etcdtui.procedures.engine.procedure import Gate, Labelled, LocalWork, Procedure, Step
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.text import listed
 
@@ -41,6 +42,7 @@ def plan(view: ClusterView, locations: BackupLocations, *, procedure_id: str) ->
         raise NotAllowed(
             f"{view.name} has no rule for which backups to keep, so none is removed.",
             "Set keep in clusters.toml, or give --keep.",
+            code=Refusal.NOTHING_TO_DO,
         )
     sure_of_the_time(view, locations)
     return build(procedure_id, view.name, PruneDecision(Retention.of(locations)))

@@ -28,6 +28,7 @@ from etcdtui.procedures.backup.foreign_backups import strangers
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.procedure import Gate, Labelled, Reporter, StepContext
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.shell import script
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.text import age, clean, counted, listed, size
@@ -110,6 +111,7 @@ def sure_of_the_time(view: ClusterView, locations: BackupLocations) -> None:
                 f"The clock of {host.name} is {age(abs(offset))} {way} this machine's: the age of backups is "
                 "unknown, and none is removed.",
                 "Compare chrony on the hosts with this machine's clock, then try again.",
+                code=Refusal.CLOCK_OFF,
             )
 
 
@@ -232,7 +234,10 @@ def remove(world: StepContext, placed: BackupCopy) -> None:
     names = [*(placed.stored_name(file) for file in placed.set.files), manifest_name(placed.set)]
     for name in names:
         if not _OURS.fullmatch(name):
-            raise NotAllowed(f"{clean(name)} is not the name of a backup's file; it is left alone.")
+            raise NotAllowed(
+                f"{clean(name)} is not the name of a backup's file; it is left alone.",
+                code=Refusal.FILE_EXISTS,
+            )
     place, folder = placed.place, placed.set.directory
     if not placed.set.files:
         _remove_orphan(world, placed)
@@ -263,7 +268,9 @@ def _remove_orphan(world: StepContext, placed: BackupCopy) -> None:
     files = [file.name for file in manifest.files]
     there = [each for file in files for each in (file, f"{file}{PART}", f"{file}{AGE}")]
     again = NotAllowed(
-        f"The backup {placed.set.stamp} is in {place.label} again; its manifest stays.", "Look at it there."
+        f"The backup {placed.set.stamp} is in {place.label} again; its manifest stays.",
+        "Look at it there.",
+        code=Refusal.FILE_EXISTS,
     )
     match place.kind:
         case LocationKind.HOST:
@@ -301,7 +308,11 @@ def _remove_here(folder: Path, names: Sequence[str], unless: Sequence[str] = ())
             held.enter_context(Landing(part.with_name(part.name.removesuffix(PART))))
         held.enter_context(manifests.alone_with(folder / names[-1]))
         if any((folder / name).exists() for name in unless):
-            raise NotAllowed(f"There is a backup in {folder} again; its manifest stays.", "Look at it there.")
+            raise NotAllowed(
+                f"There is a backup in {folder} again; its manifest stays.",
+                "Look at it there.",
+                code=Refusal.FILE_EXISTS,
+            )
         for name in names:
             (folder / name).unlink(missing_ok=True)
         for pattern in NOTES:

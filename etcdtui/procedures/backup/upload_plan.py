@@ -19,6 +19,7 @@ from etcdtui.procedures.backup.store_copies import put_into, stored
 from etcdtui.procedures.backup.verified_copies import WRITTEN, put_manifest, whereabouts
 from etcdtui.procedures.engine.procedure import LocalWork, Procedure, Reporter, Step, StepContext
 from etcdtui.procedures.planning import PlanContext
+from etcdtui.refusals import Refusal
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.text import listed
 
@@ -57,9 +58,10 @@ def plan(
         raise NotAllowed(
             f"The backup {backup.stamp} is not verified on this machine, so it is not uploaded.",
             "Resume the run that copied it (etcdtui resume), or copy it from the cluster again.",
+            code=Refusal.BAD_BACKUP,
         )
     if not stores:
-        raise NotAllowed(f"No store lacks the backup {backup.stamp}.")
+        raise NotAllowed(f"No store lacks the backup {backup.stamp}.", code=Refusal.NOTHING_TO_DO)
     for name in stores:
         locations.store(name)
     decided = UploadDecision(Path(copy.set.directory).name, backup.stamp, tuple(stores))

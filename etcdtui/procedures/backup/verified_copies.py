@@ -19,6 +19,7 @@ from etcdtui.procedures.backup.download import FoldersOf, folders_of
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import Reporter, StepContext
+from etcdtui.refusals import Refusal
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.stores.base import Item, Store, upload
 from etcdtui.text import counted, listed
@@ -166,6 +167,7 @@ def _renew(store: Store, item: Item, manifest: Manifest, report: Reporter) -> No
                 raise NotAllowed(
                     f"{store.name} has a manifest {item.name} of another backup; it is not overwritten.",
                     "Look at it there, and move it away if it is not wanted.",
+                    code=Refusal.FILE_EXISTS,
                 )
             if sha256(raw).hexdigest() != item.sha256:
                 report.say(f"{store.name} keeps the manifest it has; it is of the same files.")

@@ -327,6 +327,8 @@ class _StepSequence:
 
     def _tidy(self) -> None:
         """Delete the records of ended jobs from their hosts; the journal has them."""
+        if self._world.view().read_only:
+            return
         step = self._procedure.steps[-1]
 
         def forget(host: str, job: Job) -> None:

@@ -317,6 +317,10 @@ class Procedure:
     action: str = field(default="Start", compare=False)  # label of the enter key on the plan
     noun: str = field(default="procedure", compare=False)  # in "Stop the …"
 
+    def __post_init__(self) -> None:
+        if len({step.key for step in self.steps}) < len(self.steps):  # the second would count as done
+            raise ValueError(f"steps of {self.kind} share a key")
+
     @property
     def locks(self) -> bool:
         return get_kind(self.kind).locks and not self.lockless

@@ -7,9 +7,10 @@ from dataclasses import dataclass
 
 from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.journal.reader import Entry
+from etcdtui.refusals import Refusal
 from etcdtui.remote import jobs
 from etcdtui.remote.jobs import Job
 from etcdtui.remote.runner import Runner
@@ -72,7 +73,7 @@ def known_living(runner_of: RunnerOf, told: Sequence[UnfinishedJob]) -> str:
     return ""
 
 
-@deferred
+@precheck(Refusal.BUSY)
 def none_runs(world: StepContext, told: Sequence[UnfinishedJob]) -> CheckResult:
     """A check that every job has ended or is gone, according to its host."""
     said = living(world.runner, told)

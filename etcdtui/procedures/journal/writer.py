@@ -25,6 +25,7 @@ from etcdtui.config.operator_process import myself
 from etcdtui.config.user import state_directory
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.journal.reader import Entry, Header, JournalError, RunRecord, read, words
+from etcdtui.refusals import Refusal
 
 __all__ = ["Entry", "Journal", "JournalError", "Record", "RunRecord", "without_secrets"]
 
@@ -104,7 +105,11 @@ class Journal:
                 )
                 _sync_folder(self.directory)
             elif known.abandoned:
-                raise NotAllowed(f"{known.title!r} was abandoned: {known.abandoned}", "Plan it again.")
+                raise NotAllowed(
+                    f"{known.title!r} was abandoned: {known.abandoned}",
+                    "Plan it again.",
+                    code=Refusal.RUN_ENDED,
+                )
             else:
                 record.write(now, "resumed", **asdict(who), version=__version__)
             return record, self.read(procedure.id)
@@ -185,6 +190,7 @@ class Journal:
             raise NotAllowed(
                 f"The procedure {run} is run by another etcdtui on this machine right now.",
                 "Go on there, or end that one first.",
+                code=Refusal.BUSY,
             ) from exc
         except OSError as exc:
             record.close()

@@ -15,10 +15,11 @@ from etcdtui.model.cluster.member_state import LAGGING
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Procedure, Step, StepContext
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.text import clean
 
 KIND = "leadership"
@@ -71,25 +72,30 @@ def plan(view: ClusterView, member_id: int, etcdctl: Etcdctl, *, procedure_id: s
         raise NotAllowed(
             f"{view.name} has no member {member_id:x}, as far as is known.",
             "Wait until its members are shown, then choose one of them.",
+            code=Refusal.BAD_REQUEST,
         )
     if leader is None:
         raise NotAllowed(
             "There is no known leader, so leadership cannot be moved.",
             "Wait until one is elected.",
+            code=Refusal.NO_LEADER,
         )
     to = heir(view, member_id) if leader is row else row
     if to is None:
         raise NotAllowed(
             f"No other member can lead now: {leader.member.label} stays leader.",
             "The others must be healthy and close behind the leader.",
+            code=Refusal.MEMBER_UNHEALTHY,
         )
     fit = may_lead(view, to.member.id, to.member.label)
     if not fit.allowed:
-        raise NotAllowed(fit.reason, f"{leader.member.label} stays leader.")
+        raise NotAllowed(fit.reason, f"{leader.member.label} stays leader.", code=Refusal.MEMBER_UNHEALTHY)
     try:
         decided = LeadershipDecision(leader.member.id, leader.member.label, move(leader, to, etcdctl))
     except EtcdTuiError as exc:
-        raise NotAllowed(f"Leadership cannot be moved: {exc.message}", exc.hint) from exc
+        raise NotAllowed(
+            f"Leadership cannot be moved: {exc.message}", exc.hint, code=Refusal.NO_HOST
+        ) from exc
     reasons = [fit.reason]
     if leader is row:
         reasons.append(f"{to.member.label} is the healthiest follower, and closest behind the leader.")
@@ -146,12 +152,12 @@ def may_lead(view: ClusterView, member_id: int, name: str) -> CheckResult:
     return CheckResult(True, f"{name} can become leader.")
 
 
-@deferred
+@precheck(Refusal.MEMBER_UNHEALTHY)
 def fit_to_lead(world: StepContext, moved: Move) -> CheckResult:
     return may_lead(world.view(), moved.to, moved.name)
 
 
-@deferred
+@precheck(Refusal.STATE_CHANGED)
 def still_leads(world: StepContext, member_id: int, name: str) -> CheckResult:
     """The member queried by the command is still the leader."""
     leader = judge(world.view()).leader

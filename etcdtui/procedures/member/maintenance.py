@@ -18,7 +18,7 @@ from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.cluster.health import MemberHealth, judge
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import (
     Gate,
     Goal,
@@ -34,6 +34,7 @@ from etcdtui.procedures.member import leadership
 from etcdtui.procedures.member.leadership import Etcdctl, Move
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.text import age
 
 KIND = "maintenance"
@@ -74,6 +75,7 @@ def plan(view: ClusterView, member_id: int, etcdctl: Etcdctl, *, procedure_id: s
         raise NotAllowed(
             f"{view.name} has no member {member_id:x}, as far as is known.",
             "Wait until its members are shown, then choose one of them.",
+            code=Refusal.BAD_REQUEST,
         )
     move, unmoved = _move(view, row, etcdctl)
     answer = may_take_down(view, member_id, leadership_moves=move is not None)
@@ -221,7 +223,7 @@ def _move_step(decided: MaintenanceDecision, move: Move) -> Step:
 # -- checks
 
 
-@deferred
+@precheck(Refusal.QUORUM_AT_RISK)
 def _may_go(world: StepContext, decided: MaintenanceDecision) -> CheckResult:
     moves = decided.move is not None
     answer = may_take_down(world.look_at_places(PLACES), decided.member, leadership_moves=moves)

@@ -14,6 +14,7 @@ from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import ClusterAccess, KubernetesApi, Procedure, StepContext
 from etcdtui.procedures.node_csrs.approve import Approving, Until
 from etcdtui.procedures.planning import PlanContext
+from etcdtui.refusals import Refusal
 from etcdtui.text import clean
 
 KIND = "requests"
@@ -45,7 +46,9 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str, node: st
         api = world.objects()
         waiting, left = requests.approvable(api), requests.unapproved(api)
     except EtcdTuiError as exc:
-        raise NotAllowed(f"The certificate requests cannot be read: {exc.message}", exc.hint) from exc
+        raise NotAllowed(
+            f"The certificate requests cannot be read: {exc.message}", exc.hint, code=Refusal.NO_API
+        ) from exc
     if not waiting:
         more = f" Not approved here: {' '.join(left[:3])}" if left else ""
         raise NothingToDo(

@@ -48,6 +48,7 @@ def decide(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> Repai
         raise NotAllowed(
             f"{decided.what}. No etcd operator of OpenShift is there that could make a new one.",
             NEW_CERTIFICATE,
+            code=Refusal.NO_REPAIR,
         ) from exc
     issues = _issues_now(world)
     if not issues.allowed:

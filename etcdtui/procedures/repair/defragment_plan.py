@@ -64,14 +64,19 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str) -> Proce
     if not databases:
         for problem in (host.link.problem for host in view.hosts):
             if problem is not None and problem.fault in ACCESS:
-                raise NotAllowed(f"No member can be defragmented: {problem.message}", problem.hint)
+                raise NotAllowed(
+                    f"No member can be defragmented: {problem.message}", problem.hint, code=Refusal.NO_HOST
+                )
         raise NotAllowed(
-            "No member tells the size of its database now.", advise_access(view) or "See its findings."
+            "No member tells the size of its database now.",
+            advise_access(view) or "See its findings.",
+            code=Refusal.STALE_DATA,
         )
     if full := next(filter(is_only_full, databases), None):
         raise NotAllowed(
             f"A defragmentation alone does not end the alarm {NOSPACE}.",
             f"Repair it with F on a member, or: etcdtui fix {full.member.label}",
+            code=Refusal.ALARM,
         )
     sizes = ", ".join(f"{row.member.label} {database.sentence}" for row, database in databases.items())
     worth = [row for row, database in databases.items() if database.worthwhile]
@@ -91,7 +96,9 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str) -> Proce
     try:
         turns = defragment.turns_of(view, world, [row.member.id for row in worth])
     except EtcdTuiError as exc:
-        raise NotAllowed(f"No member can be defragmented: {exc.message}", exc.hint) from exc
+        raise NotAllowed(
+            f"No member can be defragmented: {exc.message}", exc.hint, code=Refusal.NO_HOST
+        ) from exc
     alone = (
         ("There is one member alone: the API does not answer until it is done.",)
         if len(databases) == 1

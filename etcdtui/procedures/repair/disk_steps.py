@@ -15,7 +15,7 @@ from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.diagnosis.report import examine
 from etcdtui.openshift.host.disk_usage import DiskUsage, Usage, parse_usage, remove, usage_script
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import (
     ClusterAccess,
     Gate,
@@ -97,7 +97,7 @@ def _remove(decided: RepairDecision, ours: Sequence[Usage]) -> Step:
     )
 
 
-@deferred
+@precheck(Refusal.STATE_CHANGED)
 def _still_superseded(world: StepContext, decided: RepairDecision, ours: Sequence[Usage]) -> CheckResult:
     """Every copy off the cluster still exists."""
     replaced = f"{decided.layout.at(decided.layout.data)}-replaced-"

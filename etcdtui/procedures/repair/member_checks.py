@@ -12,7 +12,7 @@ from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.diagnosis.report import examine
 from etcdtui.openshift.host.repair_scripts import HostState, parse_state, state_script
 from etcdtui.procedures import accept_steps
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Check, ClusterAccess, StepContext
 from etcdtui.procedures.host_query import look, unknown
 from etcdtui.procedures.repair.member_decision import RepairDecision
@@ -22,7 +22,7 @@ from etcdtui.text import listed
 ASK = 20.0  # seconds for one request to a host
 
 
-@deferred
+@precheck(Refusal.STATE_CHANGED)
 def still(world: StepContext, decided: RepairDecision) -> CheckResult:
     """A new probe still finds the planned cause."""
     probe = world.examine(decided.member, lambda seen: None)
@@ -68,7 +68,7 @@ def in_member_list(decided: RepairDecision) -> Callable[[ClusterAccess], CheckRe
     return check
 
 
-@deferred
+@precheck(Refusal.QUORUM_AT_RISK)
 def quorum_without(world: StepContext, decided: RepairDecision) -> CheckResult:
     """The quorum does not need the member, or it does not vote anyway."""
     return spared(world.view(), decided.member, decided.cause)
@@ -95,7 +95,7 @@ def spared(view: ClusterView, member: int, cause: Cause) -> CheckResult:
     )
 
 
-@deferred
+@precheck(Refusal.MEMBER_UNHEALTHY)
 def others_healthy(world: StepContext, decided: RepairDecision) -> CheckResult:
     """All other members are healthy, as required before every member is restarted."""
     rows = [row for row in judge(world.view()).members if row.member.id != decided.member]

@@ -48,6 +48,7 @@ class RepairRequest:
             raise NotAllowed(
                 f"{view.name} has no member {member_id:x}, as far as is known.",
                 "Wait until its members are shown, then choose one of them.",
+                code=Refusal.BAD_REQUEST,
             )
         probe = world.examine(member_id, lambda seen: None)
         view = world.view()
@@ -56,7 +57,9 @@ class RepairRequest:
         row = judge(view).member(member_id)
         if row is None:
             raise NotAllowed(
-                f"The member list of {view.name} has changed meanwhile.", "Choose the member again."
+                f"The member list of {view.name} has changed meanwhile.",
+                "Choose the member again.",
+                code=Refusal.STATE_CHANGED,
             )
         context = replace(context, view=view)
         found = examine(view, member_id, probe)
@@ -85,7 +88,9 @@ class RepairRequest:
         except EtcdTuiError as exc:
             if isinstance(exc, NotAllowed):
                 raise
-            raise NotAllowed(f"{found.name} cannot be repaired now: {exc.message}", exc.hint) from exc
+            raise NotAllowed(
+                f"{found.name} cannot be repaired now: {exc.message}", exc.hint, code=Refusal.NO_REPAIR
+            ) from exc
         made = build(context.new_id(KIND), view.name, decided, found.because)
         quorum = checks.spared(view, member_id, found.cause)
         return opening(replace(made, summary=(*made.summary, ("Quorum", _clause(quorum)))), view)

@@ -36,7 +36,7 @@ def only_nospace(world: StepContext) -> CheckResult:
         return CheckResult(
             False,
             f"{listed(sorted(raised))} is raised: etcd disarms all at once. Compare the data first: :hashes",
-            code=Refusal.OTHER_ALARM,
+            code=Refusal.ALARM,
         )
     return CheckResult(
         False,

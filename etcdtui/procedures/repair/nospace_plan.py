@@ -84,12 +84,12 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str, now: flo
     rows = [row for row in health.members if row.current and row.status]
     alarms = {alarm for row in rows if row.status for alarm in row.status.alarms}
     if NOSPACE not in alarms:
-        raise NotAllowed(f"The alarm {NOSPACE} is not raised in {view.name}.")
+        raise NotAllowed(f"The alarm {NOSPACE} is not raised in {view.name}.", code=Refusal.NOTHING_TO_DO)
     if alarms != {NOSPACE}:
         raise NotAllowed(
             f"{listed(sorted(alarms))} are raised together, and etcd disarms all alarms at once.",
             "Compare the members' data first (:hashes), and replace the one that differs.",
-            code=Refusal.OTHER_ALARM,
+            code=Refusal.ALARM,
         )
     voters = [row for row in health.members if not row.member.learner]
     verdict = may_defragment(view, voters[0].member.id, out_of_space=True, leads=True)
@@ -99,7 +99,7 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str, now: flo
         decided = _decide(view, world, rows)
         turns = defragment.turns_of(view, world, [row.member.id for row in voters])
     except EtcdTuiError as exc:
-        raise NotAllowed(f"No host can run etcdctl: {exc.message}", exc.hint) from exc
+        raise NotAllowed(f"No host can run etcdctl: {exc.message}", exc.hint, code=Refusal.NO_HOST) from exc
     decided = replace(decided, turns=turns)
     reasons = [f"Revisions below {grouped(decided.revision)} go; every key keeps its present value."]
     try:
@@ -120,7 +120,7 @@ def _plan_backup(view: ClusterView, world: ClusterAccess, procedure_id: str, now
     """Raises NotAllowed."""
     over_ssh = replace(view, hosts=_find_ssh_hosts(view))
     if not over_ssh.hosts:
-        raise NotAllowed(f"{NO_POD}.")
+        raise NotAllowed(f"{NO_POD}.", code=Refusal.NEEDS_SSH)
     return backup.plan(over_ssh, world.layout_of, world.backup_locations, procedure_id=procedure_id, now=now)
 
 

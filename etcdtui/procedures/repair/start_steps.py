@@ -15,6 +15,7 @@ from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Gate, Goal
 from etcdtui.procedures.repair import member_checks as checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 
 COMES = 120.0  # seconds for a new container: the host releases etcd's ports late
 
@@ -47,7 +48,9 @@ def decide_container(world: ClusterAccess, probe: Probe, decided: RepairDecision
     container = probe.own.container if probe.own else None
     if container is None or not container.running:
         raise NotAllowed(
-            f"No container of etcd is seen to run on {decided.host}.", "Look again, then plan the repair."
+            f"No container of etcd is seen to run on {decided.host}.",
+            "Look again, then plan the repair.",
+            code=Refusal.STATE_CHANGED,
         )
     quorum = checks.spared(world.view(), decided.member, decided.cause)
     if not quorum.allowed:
@@ -86,6 +89,7 @@ def decide_manifest(world: ClusterAccess, probe: Probe, decided: RepairDecision)
         raise NotAllowed(
             f"No static pod manifest of etcd was found on {decided.host}.",
             "Ask who moved it, or force an etcd redeployment: its operator writes a new one.",
+            code=Refusal.NO_REPAIR,
         )
     listed = checks.in_member_list(decided)(world).allowed
     argv = scripts.put_back(decided.layout, source)

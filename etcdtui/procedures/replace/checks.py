@@ -16,7 +16,7 @@ from etcdtui.model.cluster.quorum import CheckResult, quorum_of
 from etcdtui.model.cluster.surplus_member import surplus
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.members import Member
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import ClusterAccess, Gate, Reporter, StepContext
 from etcdtui.procedures.replace.death_evidence import in_short, signs_of, signs_probed, weigh
 from etcdtui.procedures.replace.decision import ReplaceDecision
@@ -28,20 +28,20 @@ ASK = 15.0  # seconds for one request to a host
 YOUNG_BACKUP = 3600.0  # greatest age, in seconds, of a verified backup off the cluster that counts as fresh
 
 
-@deferred
+@precheck(Refusal.QUORUM_AT_RISK)
 def may_go(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """Quorum arithmetic, freshness of the data and etcd's own rules, for the present view."""
     verdict = mark_verdict(world.view(), decided.target.id, decided.turn, now=world.now())
     return CheckResult(verdict.allowed, f"{verdict.reason} {verdict.hint}".strip(), code=verdict.code)
 
 
-@deferred
+@precheck(Refusal.STATE_CHANGED)
 def same_member(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """The cluster, the member list, and the member's ID, name and URLs are as planned."""
     return identity(decided, world.view())
 
 
-@deferred
+@precheck(Refusal.MEMBER_ALIVE)
 def dead(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """Two independent sources say that the member is down, and none contradicts."""
     signs = signs_of(world.view(), decided.target)
@@ -52,7 +52,7 @@ def dead(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     return weigh(decided.name, signs)
 
 
-@deferred
+@precheck(Refusal.STATE_CHANGED)
 def still_unneeded(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """Still no control plane node needs this member."""
     if surplus(world.view(), decided.target):
@@ -64,7 +64,7 @@ def still_unneeded(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     )
 
 
-@deferred
+@precheck(Refusal.MEMBER_UNHEALTHY)
 def others_well(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """No other member has failed since the plan: the next steps need all of them."""
     rows = [r for r in judge(world.view()).members if r.member.id != decided.target.id]
@@ -151,7 +151,7 @@ def _changes(decided: ReplaceDecision, members: tuple[Member, ...]) -> str:
     return listed(said)
 
 
-@deferred
+@precheck(Refusal.STATE_CHANGED)
 def removed(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """The member is missing from a fresh list, given by a member with a leader."""
     view = world.view()
@@ -270,7 +270,7 @@ def only_watched(world: StepContext, report: Reporter) -> CheckResult:
     return CheckResult(True, "")
 
 
-@deferred
+@precheck(Refusal.NO_HOST)
 def reachable(world: StepContext, host: str) -> CheckResult:
     """The host for the next command answers; the sentence says what to do if not."""
     try:

@@ -6,6 +6,8 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from etcdtui.refusals import Refusal
+
 if TYPE_CHECKING:
     from etcdtui.procedures.engine.procedure import ManualCommand
 
@@ -37,6 +39,7 @@ class Judgement:
     only_removed: bool = False
     warning: str = ""
     instead: ManualCommand | None = None
+    code: Refusal = Refusal.STALE_DATA  # if it is not allowed
 
     @property
     def allowed(self) -> bool:

@@ -12,7 +12,7 @@ from etcdtui.openshift import oc_command as oc
 from etcdtui.openshift.api_objects import NODES, parse_nodes
 from etcdtui.openshift.machines import MACHINES, as_yaml, path
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.patience import patiently
 from etcdtui.procedures.engine.procedure import (
     Check,
@@ -128,7 +128,7 @@ def _going(api: KubernetesApi, name: str, uid: str) -> CheckResult:
     return CheckResult(False, f"The machine {name} is there.")
 
 
-@deferred
+@precheck(Refusal.STATE_CHANGED)
 def _still_its_machine(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """The host has not returned meanwhile, and the machine still belongs to the node."""
     name = decided.platform.machine

@@ -50,6 +50,7 @@ from etcdtui.procedures.replace.stop_etcd import stop_steps
 from etcdtui.procedures.replace.survey import case_of, look
 from etcdtui.procedures.replace.verdict import judge_removal
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.text import clean, listed
 
 KIND = "replace"
@@ -71,6 +72,7 @@ class ReplaceRequest:
                 raise NotAllowed(
                     f"One at a time: “{clean(run.title)}” {how}. Two procedures at once can break quorum.",
                     ":resume continues that one, or abandons it with a reason.",
+                    code=Refusal.BUSY,
                 )
         view, now, name = context.view, context.now, context.new_id(KIND)
         made = plan(view, self.member_id, context.cluster, procedure_id=name, now=now, marked=self.marked)
@@ -125,13 +127,14 @@ def _chosen(
         raise NotAllowed(
             f"{view.name} has no member {member_id:x}, as far as is known.",
             "Wait until its members are shown, then choose one of them.",
+            code=Refusal.BAD_REQUEST,
         )
     judged = judge_removal(view, member_id, marked, now=now)
     if judged.standing is Standing.EXAMINING:
         probe = world.examine(member_id, lambda seen: None)
         judged = judge_removal(view, member_id, marked, now=now, probe=probe)
     if not judged.allowed:
-        raise NotAllowed(judged.sentence, judged.hint or judged.arithmetic)
+        raise NotAllowed(judged.sentence, judged.hint or judged.arithmetic, code=judged.code)
     return row, judged
 
 
@@ -152,6 +155,7 @@ def _together(
             f"{names} is unhealthy too, and {who} adds no member while one is: "
             f"{first.name} would be removed, and could not be replaced.",
             f"Bring {names} back first, or mark it, too (x on its row).",
+            code=Refusal.QUORUM_AT_RISK,
         )
     order = [one for one in marked if one in rows]
     ids = (first.target.id, *order)
@@ -228,7 +232,9 @@ def _etcdctl(view: ClusterView, world: ClusterAccess, target: Member) -> tuple[s
     try:
         return world.etcdctl(own.name if own else "")
     except EtcdTuiError as exc:
-        raise NotAllowed(f"No host can run the removal of {target.label}: {exc.message}", exc.hint) from exc
+        raise NotAllowed(
+            f"No host can run the removal of {target.label}: {exc.message}", exc.hint, code=Refusal.NO_HOST
+        ) from exc
 
 
 def _objects(world: ClusterAccess) -> KubernetesApi | None:
@@ -237,7 +243,9 @@ def _objects(world: ClusterAccess) -> KubernetesApi | None:
     except ConfigError:
         return None
     except EtcdTuiError as exc:
-        raise NotAllowed(f"The API must be asked for the plan: {exc.message}", exc.hint) from exc
+        raise NotAllowed(
+            f"The API must be asked for the plan: {exc.message}", exc.hint, code=Refusal.NO_API
+        ) from exc
 
 
 def _backup(

@@ -15,7 +15,7 @@ from etcdtui.model.cluster.member_state import LAGGING
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.deferred import deferred, deferred_work
+from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
 from etcdtui.procedures.engine.procedure import (
     Gate,
     Goal,
@@ -31,6 +31,7 @@ from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.decision import Case, MachineReplacement, ReplaceDecision
 from etcdtui.procedures.replace.operator_steps import LAST, MEMBER
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.text import clean, counted, listed
 
 SCALE_UP = 900.0  # seconds for an image pull, a snapshot over the network, and a rollout on every host
@@ -210,7 +211,7 @@ def _around(decided: ReplaceDecision, view: ClusterView) -> str:
     return " ".join(sentences)
 
 
-@deferred
+@precheck(Refusal.QUORUM_AT_RISK)
 def _may_add(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     return may_add(world.view(), learner=decided.learner, now=world.now())
 

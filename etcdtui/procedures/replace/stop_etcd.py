@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext
 from etcdtui.procedures.host_query import is_machine, look, unknown
 from etcdtui.procedures.move_aside import apart, move, stays_within
 from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.shell import script
 
 STOPPED_WITHIN = 90.0  # seconds for the kubelet to end the containers
@@ -83,7 +84,7 @@ def state_of(decided: ReplaceDecision, world: StepContext) -> frozenset[str] | N
     return None if words is None else frozenset(words)
 
 
-@deferred
+@precheck(Refusal.MEMBER_ALIVE)
 def _stopped(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """The manifest is moved away and no container runs."""
     state = state_of(decided, world)
@@ -105,7 +106,7 @@ def _stopped(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     return CheckResult(True, f"etcd on {decided.host} is stopped, no container of it runs.{kept}")
 
 
-@deferred
+@precheck(Refusal.OWN_MOUNT)
 def _one_mount(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     """The data can be moved by a rename, as planned."""
     state = state_of(decided, world)

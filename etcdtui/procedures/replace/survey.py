@@ -19,6 +19,7 @@ from etcdtui.openshift.operators import secret_names, secret_path
 from etcdtui.openshift.releases import recognise
 from etcdtui.procedures.engine.procedure import KubernetesApi
 from etcdtui.procedures.replace.decision import Case, MachineReplacement, Platform
+from etcdtui.refusals import Refusal
 from etcdtui.text import clean
 
 
@@ -43,12 +44,14 @@ def case_of(view: ClusterView, target: Member) -> Case:
             f"The node {target.name} is Ready: its etcd must be stopped first. But the host that answers by "
             f"SSH at its address calls itself {clean(other, 100)}: it may be another machine.",
             f"Look which of them is {target.name}, then begin again.",
+            code=Refusal.NO_HOST,
         )
     reason = f": {host.link.problem.message}" if host and host.link.problem else "."
     raise NotAllowed(
         f"The node {target.name} is Ready, so its etcd is to be stopped there first, but it cannot be "
         f"reached by SSH{reason}",
         f"Open a way to {target.name} by SSH, then begin again.",
+        code=Refusal.NO_HOST,
     )
 
 
@@ -62,6 +65,7 @@ def bare_metal(target: Member, machine: str) -> NotAllowed:
         "“Replacing an unhealthy bare metal etcd member whose machine is not running or whose node is not "
         f"ready”: it removes the member ({target.hex_id}), deletes the Machine {machine} and its "
         "BareMetalHost, registers the new host with its BMC secret, and only then makes the new Machine.",
+        code=Refusal.NO_REPAIR,
     )
 
 
@@ -83,6 +87,7 @@ def look(
             f"The API must be asked before {target.label} can be replaced: quorum guard, secrets and machine "
             f"are there. {exc.message}",
             exc.hint or "Wait until it answers; while a quorum holds, nothing is lost by that.",
+            code=Refusal.NO_API,
         ) from exc
 
 

@@ -20,6 +20,7 @@ from etcdtui.procedures.replace.death_evidence import Sign, in_one, signs_of
 from etcdtui.procedures.replace.decision import Case
 from etcdtui.procedures.replace.judgement import Judgement, Standing
 from etcdtui.procedures.replace.survey import bare_metal, case_of
+from etcdtui.refusals import Refusal
 
 
 def judge_removal(
@@ -35,21 +36,32 @@ def judge_removal(
     verdict = mark_verdict(view, member_id, marked, now=now)
     row = judge(view).member(member_id)
     if row is None:
-        return Judgement(Standing.REFUSED, verdict.short, hint="Choose a member that is shown.")
+        return Judgement(
+            Standing.REFUSED, verdict.short, hint="Choose a member that is shown.", code=Refusal.BAD_REQUEST
+        )
     other = keeper(view)
     if other is not None:
         why, hint = other.why, other.hint
-        return Judgement(Standing.REFUSED, f"Cannot replace {row.member.label}: {why}.", hint=hint)
+        return Judgement(
+            Standing.REFUSED,
+            f"Cannot replace {row.member.label}: {why}.",
+            hint=hint,
+            code=Refusal.MANAGED_ELSEWHERE,
+        )
     if not verdict.allowed:
         standing = Standing.WAITS if verdict.waits else Standing.REFUSED
-        return Judgement(standing, verdict.short, verdict.sums, verdict.hint)
+        return Judgement(standing, verdict.short, verdict.sums, verdict.hint, code=verdict.code)
     if row.well:
-        return Judgement(Standing.NEEDLESS, f"{row.member.label} is healthy: nothing to replace.")
+        return Judgement(
+            Standing.NEEDLESS,
+            f"{row.member.label} is healthy: nothing to replace.",
+            code=Refusal.NOTHING_TO_DO,
+        )
     signs = signs_of(view, row.member)
     alive = next((sign.sentence for sign in signs if not sign.dead), "")
     if alive:
         told = f"Cannot remove {row.member.label}: {alive}."
-        return Judgement(Standing.REFUSED, told, hint=_first(row, signs))
+        return Judgement(Standing.REFUSED, told, hint=_first(row, signs), code=Refusal.MEMBER_ALIVE)
     if surplus(view, row.member):
         return _allow(view, verdict, only_removed=True)
     if not row.member.started:
@@ -61,14 +73,16 @@ def judge_removal(
         if probe is not None and probe.machine is not None and case is not Case.CRASHING:
             _refuse_bare_metal(row.member, probe.machine)
     except NotAllowed as refusal:
-        return Judgement(Standing.REFUSED, refusal.message, verdict.sums, refusal.hint)
+        return Judgement(Standing.REFUSED, refusal.message, verdict.sums, refusal.hint, code=refusal.code)
     if probe is None:
         told = f"Examining {row.member.label}: a restart may be enough."
         return Judgement(Standing.EXAMINING, told, verdict.sums)
     seen = examine(view, member_id, probe)
     if not has_host and seen.advice is not Advice.REMOVE:
         told = f"Cannot remove {row.member.label}: {seen.what.removeprefix(f'{seen.name} ')}."
-        return Judgement(Standing.REFUSED, told, verdict.sums, "Examine it: enter on its row.")
+        return Judgement(
+            Standing.REFUSED, told, verdict.sums, "Examine it: enter on its row.", code=Refusal.MEMBER_ALIVE
+        )
     if seen.advice in {Advice.REPLACE, Advice.REMOVE}:
         return _allow(view, verdict, only_removed=seen.advice is Advice.REMOVE)
     return _discouraged(seen, verdict.sums)

@@ -55,6 +55,7 @@ def backup_of(view: ClusterView, stamp: str | None) -> Backup:
         raise NotAllowed(
             f"Several different backups are called {stamp}: {where}.",
             "Two hosts took one in the same second: delete the wrong one.",
+            code=Refusal.SEVERAL_BACKUPS,
         )
     return proven[0] if proven else found[0]
 
@@ -70,16 +71,21 @@ def chosen(view: ClusterView, backup: Backup, recovery: str) -> ChosenBackup:
     if the backup must not be restored."""
     name = label(backup, view.now)
     if not backup.complete:
-        raise NotAllowed(f"The {name} is incomplete: one of its two files is missing.", "Take another one.")
+        raise NotAllowed(
+            f"The {name} is incomplete: one of its two files is missing.",
+            "Take another one.",
+            code=Refusal.BAD_BACKUP,
+        )
     told = backup.manifest
     if told is not None and foreign_to(view, backup):
         raise NotAllowed(
             f"The {name} is of another cluster ({_cluster_of(told, view)}): restored here it would destroy "
             "this one.",
             f"Take one of this cluster.{_installed_again(view)}",
+            code=Refusal.OTHER_CLUSTER,
         )
     if not backup.proven or told is None or told.resources is None or not told.good:
-        raise NotAllowed(f"The {name} was never verified.", _verifying(backup))
+        raise NotAllowed(f"The {name} was never verified.", _verifying(backup), code=Refusal.BAD_BACKUP)
     copies = sorted(
         (c for c in backup.copies if c.proven and not c.encrypted and c.place.kind is not LocationKind.STORE),
         key=lambda c: _distance(c, recovery),
@@ -88,6 +94,7 @@ def chosen(view: ClusterView, backup: Backup, recovery: str) -> ChosenBackup:
         raise NotAllowed(
             f"The {name} is only in {listed(backup.places)}: a restore needs it here or on a host.",
             f"Download it: d, then b, or etcdtui fetch {backup.stamp}.",
+            code=Refusal.NO_BACKUP,
         )
     copy = copies[0]
     taken = told.taken.timestamp()
@@ -129,6 +136,7 @@ def as_read(view: ClusterView, backup: Backup, taken: ChosenBackup) -> ChosenBac
             f"The {label(backup, view.now)} is of another cluster ({found}; {view.name} has the ID "
             f"{view.openshift.cluster_id}): restored here it would destroy this one.",
             f"Take one of this cluster. Its manifest is wrong: etcdtui verify {backup.stamp} corrects it.",
+            code=Refusal.OTHER_CLUSTER,
         )
     return replace(taken, version=found.version or taken.version)
 
@@ -222,7 +230,11 @@ def hosts_called(view: ClusterView, wanted: str | None) -> list[HostView]:
     hosts = [h for h in view.hosts if wanted is None or wanted in (h.name, h.node)]
     if not hosts:
         known = listed([h.name for h in view.hosts]) or "none"
-        raise NotAllowed(f"{wanted} is no host of {view.name}: known are {known}.", "Name one of them.")
+        raise NotAllowed(
+            f"{wanted} is no host of {view.name}: known are {known}.",
+            "Name one of them.",
+            code=Refusal.BAD_REQUEST,
+        )
     return hosts
 
 
@@ -233,7 +245,9 @@ def recovery_host(looked: Survey, backup: Backup, wanted: str | None) -> tuple[C
     said = [f"{name}: {words}" for name, words in found.bad.items()]
     if not found.good:
         raise NotAllowed(
-            f"No restore can be run now. {'; '.join(said)}.", "Fix one of these, then plan again."
+            f"No restore can be run now. {'; '.join(said)}.",
+            "Fix one of these, then plan again.",
+            code=Refusal.NO_HOST,
         )
     first = found.good[0]
     passed = " · ".join(checks(first, found.newest, near(backup)))
@@ -262,7 +276,7 @@ def fit(view: ClusterView, host: HostView, report: HostReport, sizes: tuple[int,
     if offset is not None:
         said.append(f"its clock is {abs(offset):.0f} s {'ahead' if offset > 0 else 'behind'}")
     if said:
-        raise NotAllowed(f"{listed(said)}.")
+        raise NotAllowed(f"{listed(said)}.", code=Refusal.NO_HOST)
     return script
 
 

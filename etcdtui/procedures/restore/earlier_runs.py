@@ -11,6 +11,7 @@ from etcdtui.procedures.registry import read_decision
 from etcdtui.procedures.restore.change_report import KINDS, to_put_back
 from etcdtui.procedures.restore.decision import UNDOING
 from etcdtui.procedures.states import Ending
+from etcdtui.refusals import Refusal
 from etcdtui.text import age, clean
 
 
@@ -26,7 +27,11 @@ def refuse_second(runs: Iterable[RunRecord]) -> None:
     """Raises NotAllowed while a restore is unfinished."""
     begun = unfinished(runs)
     if begun:
-        raise NotAllowed(begun, "Go on with that one, put everything back, or abandon it with a reason.")
+        raise NotAllowed(
+            begun,
+            "Go on with that one, put everything back, or abandon it with a reason.",
+            code=Refusal.UNFINISHED_RUN,
+        )
 
 
 def newest_to_undo(runs: Iterable[RunRecord]) -> RunRecord | None:
@@ -52,12 +57,20 @@ def refuse_undone(restore: RunRecord, runs: Iterable[RunRecord], now: float) -> 
             continue
         if run.ending is Ending.DONE:
             ago = age(now - run.last)
-            raise NotAllowed(f"That restore was put back {ago} ago: there is nothing left to be put back.")
+            raise NotAllowed(
+                f"That restore was put back {ago} ago: there is nothing left to be put back.",
+                code=Refusal.NOTHING_TO_DO,
+            )
         if run.alive or run.resumable or run.retriable:
-            raise NotAllowed(f"“{clean(run.title)}” was begun and is not finished.", "Go on with that one.")
+            raise NotAllowed(
+                f"“{clean(run.title)}” was begun and is not finished.",
+                "Go on with that one.",
+                code=Refusal.UNFINISHED_RUN,
+            )
     newest = newest_to_undo(known)
     if newest is not None and newest.began > restore.began:
         raise NotAllowed(
             f"“{clean(newest.title)}” came after it, and has to be undone first.",
             ":putback undoes the newest one.",
+            code=Refusal.UNFINISHED_RUN,
         )

@@ -9,7 +9,7 @@ from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.openshift.host.printed_values import by_word
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Check, StepContext
 from etcdtui.procedures.host_query import is_machine, look, unknown
 from etcdtui.procedures.move_aside import apart
@@ -100,9 +100,10 @@ def right_host(master: Master) -> Check:
     return is_machine(master.host, master.node, master.host)
 
 
-def pod_stopped(decided: RestoreTargets, master: Master, pod: str) -> Check:
+@precheck(Refusal.CLUSTER_RUNS)
+def pod_stopped(world: StepContext, decided: RestoreTargets, master: Master, pod: str) -> CheckResult:
     """The manifest is moved away and no container of the pod runs."""
-    return lambda world: _stopped(decided, master, pod, state_of(decided, master, world))
+    return _stopped(decided, master, pod, state_of(decided, master, world))
 
 
 def _stopped(decided: RestoreTargets, master: Master, pod: str, state: HostState) -> CheckResult:
@@ -130,7 +131,7 @@ def _stopped(decided: RestoreTargets, master: Master, pod: str, state: HostState
     )
 
 
-@deferred
+@precheck(Refusal.CLUSTER_RUNS)
 def all_stopped(world: StepContext, decided: RestoreTargets) -> CheckResult:
     """On every other reachable host the old cluster is stopped and its data moved away."""
     for master in decided.reached:
@@ -145,7 +146,7 @@ def all_stopped(world: StepContext, decided: RestoreTargets) -> CheckResult:
     )
 
 
-@deferred
+@precheck(Refusal.OWN_MOUNT)
 def one_mount(world: StepContext, decided: RestoreTargets, master: Master) -> CheckResult:
     """The data can be moved by a rename, as planned."""
     state, kept = state_of(decided, master, world), decided.data_aside(master)
@@ -174,7 +175,7 @@ def _set_aside(decided: RestoreTargets, master: Master, state: HostState) -> Che
     return CheckResult(True, f"There is no data of etcd on {master.host}.", {"no_data": True})
 
 
-@deferred
+@precheck(Refusal.CLUSTER_RUNS)
 def silent(world: StepContext, decided: RestoreTargets, master: Master) -> CheckResult:
     """A host that is supposed to be off does not answer, neither by SSH nor, as
     far as that can be checked, its etcd."""

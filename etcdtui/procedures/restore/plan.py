@@ -26,6 +26,7 @@ from etcdtui.procedures.restore.earlier_runs import refuse_second
 from etcdtui.procedures.restore.step_order import restore_steps, restoring
 from etcdtui.procedures.restore.steps.safety_backup import fresh_backup
 from etcdtui.procedures.restore.survey import Survey, client_url_of, node_of
+from etcdtui.refusals import Refusal
 from etcdtui.text import grouped, listed
 
 KIND = "restore"
@@ -131,7 +132,9 @@ def refuse_kept(view: ClusterView, pacemaker: bool) -> None:
     """Raises NotAllowed if another controller manages etcd and would work against a restore."""
     other = PACEMAKER if pacemaker else keeper(view)
     if other is not None:
-        raise NotAllowed(f"Cannot restore {view.name}: {other.why}.", other.hint)
+        raise NotAllowed(
+            f"Cannot restore {view.name}: {other.why}.", other.hint, code=Refusal.MANAGED_ELSEWHERE
+        )
 
 
 def master_of(looked: Survey, host: HostView, layout_of: LayoutOf, *, disables: bool = False) -> Master:
@@ -163,6 +166,7 @@ def refuse_restoring(view: ClusterView, pacemaker: bool) -> None:
             said,
             "Make “ssh core@HOST” work for every control plane host, or plan it on a machine where it does. "
             "What is here can be brought there: a backup is two files.",
+            code=Refusal.NEEDS_SSH,
         )
 
 
@@ -173,6 +177,7 @@ def refuse_unnamed(looked: Survey) -> None:
         raise NotAllowed(
             f"The host of {listed(unnamed)} is not known: etcd may run there and could not be stopped.",
             "Name every control plane host in clusters.toml, also those that are gone.",
+            code=Refusal.NO_HOST,
         )
 
 
@@ -182,6 +187,7 @@ def refuse_unlisted(looked: Survey, host: HostView) -> None:
         raise NotAllowed(
             f"The client URL of etcd on {host.name} is not known: no member list names it.",
             f"Give {host.name} the name or address of its member in clusters.toml, or take another host.",
+            code=Refusal.NO_HOST,
         )
 
 

@@ -33,6 +33,7 @@ from etcdtui.procedures.restore.plan import (
 )
 from etcdtui.procedures.restore.step_order import quorum_steps, restoring
 from etcdtui.procedures.restore.survey import Survey
+from etcdtui.refusals import Refusal
 from etcdtui.text import grouped, listed
 
 KIND = QUORUM
@@ -72,11 +73,13 @@ def plan(
             f"It is not known whether {view.name} has quorum: {health.sentence} A quorum restore would "
             "break it.",
             "Make the unreachable control plane nodes reachable, or power them off.",
+            code=Refusal.STALE_DATA,
         )
     if health.level is not Level.NO_QUORUM:
         raise NotAllowed(
             f"{view.name} has quorum: a quorum restore would bring nothing back. {health.sentence}",
             "Replace a failed member (X). Restore a backup only to undo a deletion.",
+            code=Refusal.NOTHING_TO_DO,
         )
     first, reasons = _recovery(looked, host)
     survivor, host_report = first.survivor, first.report
@@ -129,6 +132,7 @@ def _recovery(looked: Survey, wanted: str | None) -> tuple[Candidate, tuple[str,
         raise NotAllowed(
             f"No quorum restore can be run now. {'; '.join(bad)}.",
             f"{BEFORE} Start a stopped member for a quorum, or restore a backup.",
+            code=Refusal.NO_HOST,
         )
     newest = best(c.survivor for c in good if c.survivor)
     first = next(c for c in good if c.survivor is newest)

@@ -27,6 +27,7 @@ from etcdtui.procedures.restore.script_output import SCRIPT_STEP
 from etcdtui.procedures.restore.step_order import steps_of
 from etcdtui.procedures.restore.undo_steps import Undo, no_second_cluster, stopped_hosts, undo_steps
 from etcdtui.procedures.states import StepState
+from etcdtui.refusals import Refusal
 from etcdtui.text import clean, listed
 
 KIND = UNDOING
@@ -96,32 +97,46 @@ def plan(
     """Plan the undo of ``run``, a restore that is done, stopped or interrupted. ``view`` is the present one;
     with ``runner_of`` the hosts are checked for running jobs. Raises NotAllowed."""
     if run.kind not in RESTORES:
-        raise NotAllowed(f"“{clean(run.title)}” is no restore.", "Choose a restore in the journal.")
+        raise NotAllowed(
+            f"“{clean(run.title)}” is no restore.",
+            "Choose a restore in the journal.",
+            code=Refusal.BAD_REQUEST,
+        )
     if run.alive:
-        raise NotAllowed(f"“{clean(run.title)}” is run by {clean(str(run.who))} right now.", "End it first.")
+        raise NotAllowed(
+            f"“{clean(run.title)}” is run by {clean(str(run.who))} right now.",
+            "End it first.",
+            code=Refusal.BUSY,
+        )
     if run.resumable or run.retriable:
         raise NotAllowed(
             f"“{clean(run.title)}” is not finished, and holds the lock of the cluster.",
             "Abandon it first, with that reason.",
+            code=Refusal.UNFINISHED_RUN,
         )
     decided: RestoreDecision | QuorumDecision = rebuild(run).decided
     steps, history = steps_of(decided), history_of(run.entries)
     if not _has_moved(steps, history):
-        raise NotAllowed(f"“{clean(run.title)}” has stopped and moved nothing: there is nothing to undo.")
+        raise NotAllowed(
+            f"“{clean(run.title)}” has stopped and moved nothing: there is nothing to undo.",
+            code=Refusal.NOTHING_TO_DO,
+        )
     undo = _decide(run, decided, steps, history, stamp, view)
     script = history.of(SCRIPT_STEP)
     asked = any(one.step == SCRIPT_STEP for one in undo.open)
     if (script.announced or script.confirmed) and script.status is None and not asked:
         raise NotAllowed(
-            f"The script of “{clean(run.title)}” may still run on {decided.recovery.host}.", _WAIT
+            f"The script of “{clean(run.title)}” may still run on {decided.recovery.host}.",
+            _WAIT,
+            code=Refusal.BUSY,
         )
     living = known_living(runner_of, undo.open) if runner_of else ""
     if living:
-        raise NotAllowed(living, _WAIT)
+        raise NotAllowed(living, _WAIT, code=Refusal.BUSY)
     if view is not None:
         beside = no_second_cluster(decided, undo, view)
         if not beside.allowed:
-            raise NotAllowed(beside.reason, _BESIDE)
+            raise NotAllowed(beside.reason, _BESIDE, code=Refusal.CLUSTER_RUNS)
     if isinstance(decided, QuorumDecision):
         return build(procedure_id, run.cluster, UndoDecision(undo, quorum=decided))
     return build(procedure_id, run.cluster, UndoDecision(undo, decided))

@@ -16,7 +16,7 @@ from etcdtui.model.cluster.hostnames import same_machine
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.members import Member
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import NEXT_STEPS, Gate, Goal, Step, StepContext
 from etcdtui.procedures.engine.unfinished_jobs import UnfinishedJob, none_runs
 from etcdtui.procedures.restore.decision import ANSWERS, Master, RestoreTargets
@@ -28,6 +28,7 @@ from etcdtui.procedures.restore.steps.final_checks import to_restart
 from etcdtui.procedures.restore.steps.move_back import exists_whole, found_at, put_back, return_file
 from etcdtui.procedures.restore.steps.stop_hosts import begin, stop_host
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.text import age, clean, listed
 
 MAKES_ROOM = "The old data returns to its place."
@@ -102,7 +103,7 @@ def _begin(before: RestoreTargets, undo: Undo, places: Places) -> Step:
         ask=lambda world: _gate(before, undo, world.now()),
         prechecks=(
             none_runs(undo.open),
-            lambda world: no_second_cluster(before, undo, world.view()),
+            lambda world: replace(no_second_cluster(before, undo, world.view()), code=Refusal.CLUSTER_RUNS),
             _still_kept(before, undo, places),
         ),
     )
@@ -165,7 +166,7 @@ def _kept(master: Master, undo: Undo, places: Places) -> tuple[str, ...]:
     return found if undo.beside is not None else found[:1]  # older records know only the first
 
 
-@deferred
+@precheck(Refusal.DATA_MISSING)
 def _still_kept(world: StepContext, before: RestoreTargets, undo: Undo, places: Places) -> CheckResult:
     """The old data exists on every host. It may be deleted by now, as the end of a restore advises."""
     for master in stopped_hosts(before):
@@ -181,7 +182,7 @@ def _still_kept(world: StepContext, before: RestoreTargets, undo: Undo, places: 
     return CheckResult(True, "The old data of every host is there.")
 
 
-@deferred
+@precheck(Refusal.STATE_CHANGED)
 def _unmade(world: StepContext, master: Master, kept: tuple[str, ...]) -> CheckResult:
     """No new data was made since: a rollout may start etcd again after it was stopped."""
     old = found_at(master, (master.data,), world) and found_at(master, kept, world)
@@ -221,7 +222,7 @@ def _data_back(
     return replace(step, already_done=returned)
 
 
-@deferred
+@precheck(Refusal.CLUSTER_RUNS)
 def _nothing_runs(world: StepContext, now: RestoreTargets) -> CheckResult:
     for master in now.reached:
         for pod in now.pods:

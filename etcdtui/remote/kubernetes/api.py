@@ -19,6 +19,7 @@ from yaml import YAMLError
 
 from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed, Unanswered, UnexpectedOutput, Unreachable
 from etcdtui.openshift import oc_command as oc
+from etcdtui.refusals import Refusal
 from etcdtui.remote.kubernetes import errors as words
 from etcdtui.remote.kubernetes import kubeconfig as kube
 from etcdtui.remote.kubernetes.errors import Request
@@ -258,6 +259,7 @@ class Api:
             raise NotAllowed(
                 f"The cluster of the API {self.server} is opened read-only: {request.doing} is refused.",
                 "Nothing was written.",
+                code=Refusal.READ_ONLY,
             )
         query = [("dryRun", "All")] if request.dry else []
         if self._log is None:

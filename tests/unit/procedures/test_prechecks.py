@@ -14,6 +14,7 @@ import pytest
 from etcdtui import procedures
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, LocalWork, Step
 from etcdtui.procedures.states import Ending
+from etcdtui.refusals import Refusal
 from tests.support.prechecks import repair, replacement, restore, routine
 
 SCENES = (*restore.SCENES, *replacement.SCENES, *repair.SCENES, *routine.SCENES)
@@ -39,6 +40,7 @@ def test_step_is_refused_after_a_fault(make, key, fault, tmp_path):
     finished, started = scene.run_step(tmp_path)
     assert not started
     assert finished.ending is Ending.REFUSED, finished.sentence
+    assert finished.code not in (None, Refusal.UNSPECIFIED), finished.sentence
 
 
 @pytest.mark.parametrize(("make", "key"), STEPS)

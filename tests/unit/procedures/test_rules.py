@@ -1,11 +1,14 @@
 """Rules that hold for every kind of procedure, because the engine applies them."""
 
+import ast
 from dataclasses import replace
 from importlib import import_module
+from pathlib import Path
 from typing import get_type_hints
 
 import pytest
 
+import etcdtui
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import KINDS
@@ -58,3 +61,21 @@ def test_engine_runs_only_reading_kinds_when_read_only(kind, tmp_path):
     made = replace(procedure(check_step()), kind=kind)
     finished, _ = run(made, Journal(tmp_path), world=FakeWorld(healthy(read_only=True)))
     assert (finished.ending is Ending.DONE) is (kind in READING)
+
+
+def test_every_refusal_below_the_screen_has_a_code():
+    package = Path(etcdtui.__path__[0])
+    without = [
+        f"{path.relative_to(package)}:{call.lineno}"
+        for path in package.rglob("*.py")
+        if path.relative_to(package).parts[0] not in {"lab", "drill", "ui"}
+        for call in ast.walk(ast.parse(path.read_text("utf-8")))
+        if isinstance(call, ast.Call) and getattr(call.func, "id", "") == "NotAllowed"
+        if "code" not in {word.arg for word in call.keywords}
+    ]
+    assert not without
+
+
+def test_manual_lists_every_code_of_a_refusal():
+    page = (Path(etcdtui.__path__[0]) / "manual" / "json.md").read_text("utf-8").partition("## Refusals")[2]
+    assert [code for code in Refusal if f"`{code}`" not in page and code is not Refusal.UNSPECIFIED] == []

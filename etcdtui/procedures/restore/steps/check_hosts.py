@@ -7,7 +7,7 @@ from collections.abc import Callable
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift.restore_scripts import HostReport
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Check, Step, StepContext
 from etcdtui.procedures.restore import choose, revision_bump
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
@@ -30,7 +30,7 @@ def check_step(decided: RestoreTargets, fit: Check) -> Step:
     )
 
 
-@deferred
+@precheck(Refusal.NO_HOST)
 def _reached(world: StepContext, decided: RestoreTargets) -> CheckResult:
     for master in (decided.recovery, *decided.reached):
         try:
@@ -50,7 +50,7 @@ def fit(decided: RestoreDecision) -> Check:
     return as_planned(decided, sizes, has, lambda told: revision_bump.still_asked(decided, told))
 
 
-@deferred
+@precheck(Refusal.STATE_CHANGED)
 def as_planned(
     world: StepContext,
     decided: RestoreTargets,

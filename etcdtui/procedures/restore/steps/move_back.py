@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from etcdtui.errors import Unreachable
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import (
     Check,
     Goal,
@@ -20,6 +20,7 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.host_query import unknown
 from etcdtui.procedures.restore.decision import Master
+from etcdtui.refusals import Refusal
 from etcdtui.shell import script
 
 ASK = 20.0  # seconds for one request to a host
@@ -96,7 +97,7 @@ def return_file(master: Master, path: str, places: tuple[str, ...], newer: str, 
     )
 
 
-@deferred
+@precheck(Refusal.DATA_MISSING)
 def exists_whole(world: StepContext, master: Master, path: str) -> CheckResult:
     """The path exists and is complete."""
     word = _look_at(master, path, world)

@@ -7,7 +7,7 @@ import shlex
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift import releases
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostJob, Step, StepContext
 from etcdtui.procedures.restore.decision import QuorumDecision
 from etcdtui.procedures.restore.host_state import all_stopped, pod_stopped, right_host, silent, state_of
@@ -76,7 +76,7 @@ def _run(decided: QuorumDecision) -> Step:
     )
 
 
-@deferred
+@precheck(Refusal.DATA_MISSING)
 def _has_data(world: StepContext, decided: QuorumDecision) -> CheckResult:
     """The data folder exists and is readable: without it the pod would start an empty cluster."""
     recovery = decided.recovery

@@ -16,7 +16,7 @@ from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.backup.copy_to_host import copy_to_host
 from etcdtui.procedures.backup.manifests import correct
 from etcdtui.procedures.engine.changes import Change, Changed
-from etcdtui.procedures.engine.deferred import deferred, deferred_work
+from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
 from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.engine.procedure import (
     Gate,
@@ -237,7 +237,7 @@ def _deliver(world: StepContext, report: Reporter, decided: RestoreDecision) -> 
     return exactly_the_pair(decided)(world)
 
 
-@deferred
+@precheck(Refusal.FILE_CHANGED)
 def exactly_the_pair(world: StepContext, decided: RestoreDecision) -> CheckResult:
     """The folder on the recovery host contains the two verified files, unchanged, and nothing else."""
     recovery, host = decided.recovery, decided.recovery.host
@@ -280,7 +280,7 @@ def _copied(decided: RestoreTargets) -> Changed:
     return changed
 
 
-@deferred
+@precheck(Refusal.FILE_CHANGED)
 def safety_copy_matches(world: StepContext, decided: RestoreTargets) -> CheckResult:
     """The safety copy exists, and matches the original data if that still exists."""
     recovery, host = decided.recovery, decided.recovery.host

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from etcdtui.model.cluster.health import Level, judge
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Check, Gate, Goal, HostCommand, Step, StepContext
 from etcdtui.procedures.move_aside import move, stays_within
 from etcdtui.procedures.restore.decision import ANSWERS, MAY_ANSWER, Master, RestoreTargets
@@ -19,6 +19,7 @@ from etcdtui.procedures.restore.host_state import (
 )
 from etcdtui.procedures.restore.steps.moved_files import data_moved, manifest_moved
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.text import listed
 
 PATIENCE = {"etcd": 120.0, "kube-apiserver": 300.0}
@@ -100,7 +101,7 @@ def may_answer(decided: RestoreTargets) -> bool:
     return any(ack.key in (ANSWERS, MAY_ANSWER) for ack in decided.accept)
 
 
-@deferred
+@precheck(Refusal.CLUSTER_RUNS)
 def still_lost(world: StepContext, decided: RestoreTargets, *, begun: bool = False) -> CheckResult:
     """The quorum has not returned since the plan, or the user accepted a working cluster. ``begun``: other
     hosts are already stopped, so an unknown quorum is accepted."""

@@ -15,7 +15,7 @@ from etcdtui.model.cluster.platform import ApiFacts, HostFacts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.all_rules import find
 from etcdtui.model.readings import Reading
-from etcdtui.procedures.backup.choose_host import obstacle
+from etcdtui.procedures.backup.choose_host import refuse_backup
 from etcdtui.procedures.restore.plan import refuse_kept
 from tests.unit.procedures.restore.test_restore_plan import looked, placed, plan, report
 from tests.views import NOW, gone, healthy, leaderless
@@ -35,8 +35,8 @@ def test_a_hosted_control_plane_is_called_so() -> None:
     (finding,) = find(view, health)
     assert finding.sentence == "etcd is not in this cluster."
     assert "management cluster" in finding.next_step
-    refused = obstacle(view)
-    assert refused is not None and "hosted" in refused[0]
+    with pytest.raises(NotAllowed, match="hosted"):
+        refuse_backup(view)
     with pytest.raises(NotAllowed, match="control plane is hosted"):
         refuse_kept(view, False)
     with pytest.raises(NotAllowed, match="etcd is not in this cluster"):
@@ -49,7 +49,7 @@ def test_two_nodes_with_fencing_are_left_to_pacemaker() -> None:
     assert not answer.allowed and "pacemaker" in answer.sentence
     with pytest.raises(NotAllowed, match="pacemaker"):
         refuse_kept(view, False)
-    assert obstacle(view) is None, "a backup is taken there as anywhere"
+    refuse_backup(view)  # a backup is taken there as anywhere
     lost = replace(view, endpoints=(gone(1), gone(2), leaderless(3)))
     advice = advise(lost, (), ())
     assert advice.answer.startswith("NOT KNOWN. Pacemaker runs etcd")
