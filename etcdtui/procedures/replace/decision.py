@@ -86,7 +86,7 @@ class ReplaceDecision:
     ailing: tuple[int, ...] = ()  # other failed voters, to be replaced later
     together: tuple[Member, ...] = ()
     beside: bool = False  # old data is kept beside etcd's folder; older records: inside it
-    hostname: str = ""  # what the host called itself; not every cluster names its nodes so
+    hostname: str | None = None  # the result of ``find_alias`` then; older records have none
 
     @property
     def name(self) -> str:

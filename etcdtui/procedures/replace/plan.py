@@ -46,7 +46,7 @@ from etcdtui.procedures.replace.decision import (
 from etcdtui.procedures.replace.judgement import Judgement, Standing
 from etcdtui.procedures.replace.reasons import summary, why, why_together
 from etcdtui.procedures.replace.report import report_step
-from etcdtui.procedures.replace.stop_etcd import stop_steps
+from etcdtui.procedures.replace.stop_etcd import find_alias, stop_steps
 from etcdtui.procedures.replace.survey import case_of, look
 from etcdtui.procedures.replace.verdict import judge_removal
 from etcdtui.procedures.states import GateKind
@@ -222,7 +222,7 @@ def _decide(
         learner=learner,
         ailing=tuple(r.member.id for r in others if not r.votes and not r.member.learner),
         beside=data_leaves(view, own),
-        hostname=row.host.facts.value.hostname if row.host and row.host.facts.value else "",
+        hostname=find_alias(view, own, row.member.name),
     )
 
 

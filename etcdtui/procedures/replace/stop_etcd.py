@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from etcdtui.model.cluster.hostnames import same_machine
 from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext
@@ -19,11 +21,24 @@ STOPPED_WITHIN = 90.0  # seconds for the kubelet to end the containers
 _STATE = script("replace/etcd_state")
 
 
+def find_alias(view: ClusterView, host: str, node: str) -> str:
+    """What ``host`` calls itself, if the API says that it is ``node``: not every cluster names nodes so."""
+    facts = next((h.facts.value for h in view.hosts if h.name == host and same_machine(h.node, node)), None)
+    return facts.hostname if facts else ""
+
+
+@deferred
+def _right_host(world: StepContext, decided: ReplaceDecision) -> CheckResult:
+    host, node = decided.host, decided.target.name
+    alias = find_alias(world.view(), host, node) if decided.hostname is None else decided.hostname
+    return is_machine(host, node, alias)(world)
+
+
 def stop_steps(decided: ReplaceDecision) -> tuple[Step, ...]:
     """Manifest first, so that the kubelet stops etcd; then the data, once nothing writes to it."""
     host, sudo = decided.host, decided.layout.sudo
     within = "" if decided.beside else f" {stays_within(host, decided.layout)}"
-    right_host = is_machine(host, decided.target.name, decided.hostname)
+    right_host = _right_host(decided)
     before = (checks.same_member(decided), checks.dead(decided), right_host)
     return (
         Step(

@@ -10,12 +10,15 @@ import pytest
 
 import etcdtui
 from etcdtui.errors import NotAllowed
+from etcdtui.model.advice.risks import list_disturbances
+from etcdtui.model.cluster.platform import NodeUpdate
+from etcdtui.procedures.accept_steps import ask_to_accept
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import KINDS
 from etcdtui.procedures.states import Ending
 from etcdtui.refusals import Refusal
 from tests.procedures import FakeJobs, FakeWorld, check_step, command_step, job_step, plan_of, procedure, run
-from tests.views import healthy
+from tests.views import api, healthy
 
 READING = {"fetch", "maintenance"}
 
@@ -79,3 +82,15 @@ def test_every_refusal_below_the_screen_has_a_code():
 def test_manual_lists_every_code_of_a_refusal():
     page = (Path(etcdtui.__path__[0]) / "manual" / "json.md").read_text("utf-8").partition("## Refusals")[2]
     assert [code for code in Refusal if f"`{code}`" not in page and code is not Refusal.UNSPECIFIED] == []
+
+
+def test_plan_is_not_made_with_two_steps_of_one_key():
+    with pytest.raises(ValueError, match="share a key"):
+        procedure(check_step(), check_step())
+
+
+def test_each_stuck_node_is_accepted_by_a_step_of_its_own():
+    facts = healthy().api.value
+    nodes = tuple(replace(node, update=NodeUpdate.FAILED) for node in facts.nodes)
+    risks = list_disturbances(healthy(api=api(nodes=nodes)))
+    assert len(procedure(*map(ask_to_accept, risks)).steps) == 3

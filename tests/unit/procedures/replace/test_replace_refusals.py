@@ -19,12 +19,15 @@ from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from etcdtui.procedures.engine.procedure import Finished, Reporter, StepChanged, StepContext, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.registry import rebuild
 from etcdtui.procedures.replace.checks import others_well
 from etcdtui.procedures.replace.death_evidence import Sign, signs_of, signs_probed, weigh
 from etcdtui.procedures.replace.stop_etcd import state_of
 from etcdtui.procedures.states import Choice, Ending, StepState
+from etcdtui.refusals import Refusal
 from tests.procedures import FakeRunner, FakeWorld, Human, run
 from tests.replacing import DEAD, NEW, WORD, FakeApi, Situation, one_down, own, tried, willing
+from tests.support.records import record_plan
 from tests.views import NAMES, NOW, api, endpoint, gone, healthy, host, member, status
 
 
@@ -309,6 +312,23 @@ def test_nothing_is_moved_on_another_machine(tmp_path: Path) -> None:
     human = change_after("right one", lambda: shown(hosts=hosts)(world))
     finished, _ = run(world.plan(), Journal(tmp_path), world=world, human=human)
     assert world.ran == [] and "calls itself worker7" in finished.sentence
+
+
+@pytest.mark.parametrize("released", [False, True])
+@pytest.mark.parametrize("node", ["masternode3", ""])
+def test_other_host_name_passes_only_if_the_api_names_the_node(node, released):
+    def rename(number, hostname, **changes):
+        facts = Reading(replace(host(number).facts.value, hostname=hostname), NOW - 3)
+        return host(number, facts=facts, **changes)
+
+    world = Situation(
+        one_down(crashing=True, hosts=(rename(1, "localhost"), host(2), rename(3, "worker7", node=node)))
+    )
+    record = record_plan(world.plan())
+    if released:
+        del record.parameters["members"][0]["hostname"]
+    codes = [check(world).code for check in rebuild(record).step("stop").prechecks]
+    assert (Refusal.OTHER_HOST in codes) is not bool(node)
 
 
 def test_a_machine_whose_address_another_has_is_gone() -> None:
