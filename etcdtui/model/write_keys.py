@@ -15,6 +15,8 @@ class WriteKey(Enum):
 
     REPAIR = "F", "diagnosis", "enter"  # the diagnosis of the member shows the command
     REPLACE = "X", "replace"
+    MARK = "x", "replace"
+    REPLACE_MARKED = ":replace", "replace"
     RESTORE = "R", "restore"
     UNDO_RESTORE = ":putback", "restore"
     BACKUP = "b", "backup"

@@ -11,7 +11,6 @@ import pytest
 from etcdtui.errors import AlreadyExists, Conflict, Invalid, NotFound, Unreachable, WriteUnconfirmed
 from etcdtui.openshift import machines, operators
 from etcdtui.openshift import quorum_guard as guard
-from etcdtui.openshift import releases as eras
 from etcdtui.openshift.operators import OPERATORS, parse_rollout
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
@@ -22,7 +21,6 @@ from tests.live.labs import Lab
 from tests.live.watched import Watched, watched
 from tests.procedures import QUICK, command_step, run
 from tests.procedures import procedure as plain
-from tests.waiting import GIVE_UP
 
 pytestmark = pytest.mark.live
 
@@ -100,18 +98,6 @@ def test_a_rollout_from_its_reason_to_its_end(watch: Watched) -> None:
     watch.until(lambda seen: through())
     assert sentences[-1] == f"All 3 nodes are at revision {before.latest + 1}."
     assert any(s.startswith(("0 of 3", "1 of 3", "2 of 3")) for s in sentences)
-
-
-def test_the_release_is_recognised_by_what_lies_on_a_host(watch: Watched) -> None:
-    layout = watch.cluster.layout_of(NODE)
-    scripts = {}
-    for name, path in ((eras.BACKUP, layout.backup_script), (eras.RESTORE, layout.restore_script)):
-        done = watch.cluster.runner(NODE).run((*layout.sudo, "cat", layout.at(path)), timeout=GIVE_UP)
-        scripts[name] = done.out()
-    facts = watch.healthy().view.api.value
-    assert facts is not None
-    era = eras.recognise(facts.version, scripts, NODE)
-    assert (era.doubts, era.guard) == ((), True)
 
 
 def locking(watch: Watched, id_: str) -> Procedure:

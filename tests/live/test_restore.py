@@ -16,7 +16,14 @@ from etcdtui.openshift.host.host_output import parse_access
 from etcdtui.openshift.host.host_scripts import access_script
 from etcdtui.procedures.backup.plan import BackupRequest
 from etcdtui.procedures.engine.engine import Engine, Intervals
-from etcdtui.procedures.engine.procedure import Event, Finished, Procedure, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import (
+    Event,
+    Finished,
+    ManualTask,
+    Procedure,
+    StepChanged,
+    UserAnswer,
+)
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import resume
 from etcdtui.procedures.restore import plan as restore
@@ -91,7 +98,7 @@ class Typing:
             text = step.gate.phrase if step.gate.kind is GateKind.PHRASE else ""
             self.typed.append(text)
             self.engine.answer(UserAnswer(Choice.GO, text, step.key))
-        elif event.state is StepState.FAILED or step.action.value != "human":
+        elif event.state is StepState.FAILED or not isinstance(step.action, ManualTask):
             self.stuck.append(f"{event.step}: {event.sentence}")
             self.engine.answer(UserAnswer(Choice.STOP, "", step.key))
 

@@ -113,7 +113,8 @@ def _advise_alone(view: ClusterView, health: ClusterHealth, row: MemberHealth, s
         return task
     if row.current:
         return replace(task, sentence=f"{step} {STOP_FIRST}")
-    key = WriteKey.REPLACE.by_hand if view.read_only else "x on its row, then :replace"
+    keys = f"{WriteKey.MARK.key} on its row, then {WriteKey.REPLACE_MARKED.key}"
+    key = WriteKey.REPLACE.by_hand if view.read_only else keys
     return WayOn(WayKind.REPLACE, f"{seen.step}: {key}", member)
 
 

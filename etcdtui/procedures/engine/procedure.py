@@ -334,7 +334,7 @@ class Procedure:
     def header(self) -> Header:
         parameters = asdict(self.decided) | {"debug_pods": self.debug_pods}
         steps = tuple(PlannedStep(step.key, step.title, step.host, step.argv) for step in self.steps)
-        return Header(self.id, self.kind, self.cluster, self.title, parameters, steps, self.reasons, SCHEMA)
+        return Header(self.kind, self.cluster, self.title, parameters, steps, self.reasons, self.id, SCHEMA)
 
     def step(self, key: str) -> Step:
         return next(step for step in self.steps if step.key == key)

@@ -56,13 +56,13 @@ class PlannedStep:
 class Header:
     """The first entry of a record: all that rebuilds the plan."""
 
-    id: str
     procedure: str
     cluster: str
     title: str
     parameters: dict[str, Any]
     steps: tuple[PlannedStep, ...]
     reasons: tuple[str, ...] = ()
+    id: str = ""  # the name of the file counts
     schema: int = 1
 
 

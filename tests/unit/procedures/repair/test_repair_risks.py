@@ -34,7 +34,11 @@ def test_repair_of_a_stuck_node_passes_after_a_typed_phrase(make, fault, code):
     scene = make()
     plan = plan_after(scene, fault)
     first = plan.steps[0]
-    assert (first.key, first.gate.kind, first.skippable) == (f"accept {code}", GateKind.PHRASE, False)
+    assert (first.key, first.gate.kind, first.skippable) == (
+        f"accept {code} masternode3",
+        GateKind.PHRASE,
+        False,
+    )
     assert not list_refusals(plan, scene.world)
 
 
