@@ -359,6 +359,7 @@ def limit_patience(step: Step, seconds: float) -> Step:
 class Decision:
     host: str = "masternode2"
     second: str = ""
+    members: tuple[object, ...] = ()
 
 
 def procedure(*steps: Step, id_: str = "test-1") -> Procedure:

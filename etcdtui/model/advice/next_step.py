@@ -21,6 +21,7 @@ NEW_CERTIFICATE = (
     "Make a certificate with the cluster's own authority, and put it where the manifest names it."
 )
 STOP_FIRST = "Stop its etcd before you replace it: move etcd-pod.yaml out of /etc/kubernetes/manifests."
+CORRUPT_FIRST = "Stop its etcd, disarm the alarm CORRUPT, then replace it: :help replace"
 
 _PASSING = frozenset({Cause.ASKING, Cause.STARTING, Cause.UNLISTED, Cause.CATCHING_UP, Cause.DEFRAGMENTING})
 _RENEWED = frozenset({Cause.EXPIRED, Cause.UNTRUSTED, Cause.MISNAMED, Cause.EXPIRES})  # by the etcd operator
@@ -64,6 +65,8 @@ def _advise_in_order(
     seen = get_diagnosis(view, row.member.id)
     if seen is None:
         return _advise_diagnosis(row)
+    if health.level is not Level.NO_QUORUM and _is_called_corrupt(health, row):
+        return WayOn(WayKind.BY_HAND, CORRUPT_FIRST, row.member.id)
     earlier = _list_earlier(view, health, row, seen)
     if not earlier:
         return _advise_alone(view, health, row, seen)
@@ -73,6 +76,12 @@ def _advise_in_order(
         ):
             return way
     return WayOn(WayKind.BY_HAND, _BY_HAND[seen.cause], row.member.id) if seen.cause in _BY_HAND else None
+
+
+def _is_called_corrupt(health: ClusterHealth, row: MemberHealth) -> bool:
+    """Then it must not be started, and the alarm refuses the writes that its replacement needs."""
+    statuses = (one.status for one in health.members if one.current and one.status)
+    return any(row.member.id in status.corrupt_members for status in statuses)
 
 
 def _list_earlier(

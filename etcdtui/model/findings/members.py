@@ -123,7 +123,7 @@ def alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             "Alarm CORRUPT: members hold different data.",
             f"{f'It names {text.listed(named)}. ' if named else ''}Take a snapshot of every member before a "
             "repair.",
-            "Change nothing. :hashes shows which member differs.",
+            ":hashes shows which member differs. Then: :help replace",
             cause=Cause.DIVERGED,
         )
     for row in health.members:

@@ -88,7 +88,7 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str, now: flo
     if alarms != {NOSPACE}:
         raise NotAllowed(
             f"{listed(sorted(alarms))} are raised together, and etcd disarms all alarms at once.",
-            "Compare the members' data first (:hashes), and replace the one that differs.",
+            "Compare the members' data (:hashes), then clear the alarm CORRUPT first: :help replace",
             code=Refusal.ALARM,
         )
     voters = [row for row in health.members if not row.member.learner]

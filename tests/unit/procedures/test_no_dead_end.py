@@ -223,3 +223,11 @@ def test_learner_that_never_started_is_one_finding_and_not_waited_for(
         reason for reason in may_take_down(commands.view, 0xA1).reasons if LEARNER.label in reason.sentence
     ]
     assert [reason.way for reason in refusals] == [finding.way]
+
+
+def test_member_named_by_the_alarm_corrupt_is_not_started_again():
+    stopped = next(name for name, trouble in TROUBLES.items() if trouble.cause is Cause.PROCESS_ENDED)
+    with pytest.raises(NotAllowed) as refusal:
+        plan_of(RepairRequest(0xA2), TroubledWorld(Situation(second=stopped, alarm="CORRUPT")))
+    assert refusal.value.way.kind is WayKind.BY_HAND
+    assert plan_of(RepairRequest(0xA2), TroubledWorld(Situation(second=stopped))).kind == "repair"

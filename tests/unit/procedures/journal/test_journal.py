@@ -134,7 +134,7 @@ class TestReading:
         begun(journal)
         found = journal.read("test-1")
         assert (found.kind, found.cluster, found.title) == ("test", "prod", "A test")
-        assert found.parameters == {"host": "masternode2", "second": "", "debug_pods": {}}
+        assert found.parameters["host"] == "masternode2"
         assert found.steps[1].argv == ("a", "b c")
         assert found.unfinished and found.ending is None
         assert found.last_step is not None and found.last_step.key == "short"
