@@ -1,4 +1,4 @@
-"""Disk and network latencies from two scrapes of etcd's metrics page.
+"""Latencies and rates from two scrapes of etcd's metrics page.
 
 The page has thousands of lines; only the series below are parsed.
 """
@@ -6,35 +6,47 @@ The page has thousands of lines; only the series below are parsed.
 from __future__ import annotations
 
 import math
+import re
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from types import MappingProxyType
 
-from etcdtui.model.members import DiskMetrics
+from etcdtui.model.members import DiskMetrics, MethodCalls, PeerRoundTrip, Timing
 
 FSYNC = "etcd_disk_wal_fsync_duration_seconds"
 COMMIT = "etcd_disk_backend_commit_duration_seconds"
 PEER = "etcd_network_peer_round_trip_time_seconds"
+HANDLING = "grpc_server_handling_seconds"
+HANDLED = "grpc_server_handled_total"
+FAILED_PROPOSALS = "etcd_server_proposals_failed_total"
 LEADER_CHANGES = "etcd_server_leader_changes_seen_total"
 QUOTA = "etcd_server_quota_backend_bytes"
 STARTED = "process_start_time_seconds"
 
 _LIMIT = 16 * 1024 * 1024
 _SERIES_LIMIT = 2000
-_BUCKETS = {f"{name}_bucket": name for name in (FSYNC, COMMIT, PEER)}
-_GAUGES = frozenset({LEADER_CHANGES, QUOTA, STARTED})
-_PREFIXES = tuple(name.encode() for name in (*_BUCKETS, *_GAUGES))
+_BUCKETS = {f"{name}_bucket": name for name in (FSYNC, COMMIT, PEER, HANDLING)}
+_GAUGES = frozenset({LEADER_CHANGES, FAILED_PROPOSALS, QUOTA, STARTED})
+_PREFIXES = tuple(name.encode() for name in (*_BUCKETS, *_GAUGES, HANDLED))
+_TIMED = ("Range", "Txn")  # the methods that OpenShift's alerts time
+# the codes that OpenShift's alert counts as failures
+_FAILED = re.compile(
+    "Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"
+)
+_MEMBER_ID = re.compile("[0-9a-f]{1,16}")
 
 Buckets = tuple[tuple[float, float], ...]  # (upper bound, cumulative count), ascending
 
 
 @dataclass(frozen=True, slots=True)
 class Scrape:
-    """Needed series of one scrape. Histograms by (metric, To label)."""
+    """Needed series of one scrape. Histograms by (metric, peer or method), calls by (method, code)."""
 
     taken: float  # monotonic seconds
     histograms: Mapping[tuple[str, str], Buckets] = field(default_factory=lambda: MappingProxyType({}))
     gauges: Mapping[str, float] = field(default_factory=lambda: MappingProxyType({}))
+    calls: Mapping[tuple[str, str], int] = field(default_factory=lambda: MappingProxyType({}))
 
 
 def scrape(page: bytes | str, taken: float) -> Scrape:
@@ -42,37 +54,50 @@ def scrape(page: bytes | str, taken: float) -> Scrape:
     data = page.encode("utf-8", "replace") if isinstance(page, str) else page
     buckets: dict[tuple[str, str], dict[float, float]] = {}
     gauges: dict[str, float] = {}
+    calls: Counter[tuple[str, str]] = Counter()
     for name, labels, value in _samples(data[:_LIMIT]):
-        metric = _BUCKETS.get(name)
+        metric, method = _BUCKETS.get(name), labels.get("grpc_method", "")
         if metric is None:
             if name in _GAUGES:
                 gauges[name] = value
+            elif name == HANDLED and len(calls) < _SERIES_LIMIT:
+                calls[method, labels.get("grpc_code", "")] += _count(value) or 0
             continue
         bound = _float(labels.get("le", ""))
-        if bound is not None and len(buckets) < _SERIES_LIMIT:
-            buckets.setdefault((metric, labels.get("To", "")), {})[bound] = value
+        if bound is not None and len(buckets) < _SERIES_LIMIT and (metric != HANDLING or method in _TIMED):
+            buckets.setdefault((metric, labels.get("To", method)), {})[bound] = value
     histograms = {key: tuple(sorted(bounds.items())) for key, bounds in buckets.items()}
-    return Scrape(taken, MappingProxyType(histograms), MappingProxyType(gauges))
+    return Scrape(taken, MappingProxyType(histograms), MappingProxyType(gauges), MappingProxyType(calls))
 
 
-def between(before: Scrape | None, after: Scrape) -> DiskMetrics:
+def between(before: Scrape | None, after: Scrape, oldest: Scrape | None = None) -> DiskMetrics:
     """Metrics of the time between two scrapes, or since the process start without an earlier one.
 
-    etcd measures peer round trips only every 30 s, so a window without samples uses all since the start.
-    After a restart the values count from the start as well.
+    etcd measures peer round trips only every 30 s, so they count from ``oldest``, or else from the start.
+    After a restart all values count from the start.
     """
-    if before is not None and _restarted(before, after):
-        before = None
-    changes = _count(after.gauges.get(LEADER_CHANGES))
-    quota = _count(after.gauges.get(QUOTA))
+    if before is not None and has_restarted(before, after):
+        before = oldest = None
+    window = None if before is None else max(0.0, after.taken - before.taken)
+    fsync, commit = _subtract(before, after, FSYNC), _subtract(before, after, COMMIT)
+    peers, calls = tuple(_time_peers(oldest, after)), _count_calls(before, after)
+    failed = after.gauges.get(FAILED_PROPOSALS, 0) - (before.gauges.get(FAILED_PROPOSALS, 0) if before else 0)
     return DiskMetrics(
-        fsync_p99=_p99(before, after, FSYNC),
-        commit_p99=_p99(before, after, COMMIT),
-        peer_rtt_p99=_worst_peer(before, after),
-        leader_changes=changes,
-        quota=quota if quota else None,
-        window=None if before is None else max(0.0, after.taken - before.taken),
+        fsync_p99=quantile(fsync, 0.99),
+        commit_p99=quantile(commit, 0.99),
+        peer_rtt_p99=max((peer.p99 for peer in peers), default=None),
+        leader_changes=_count(after.gauges.get(LEADER_CHANGES)),
+        quota=_count(after.gauges.get(QUOTA)) or None,
+        window=window,
         started=_count(after.gauges.get(STARTED)) or None,
+        requests_per_second=sum(one.count for one in calls) / window if window and after.calls else None,
+        peers=peers,
+        fsync=_summarize(fsync),
+        commit=_summarize(commit),
+        reads=_summarize(_subtract(before, after, HANDLING, "Range")),
+        writes=_summarize(_subtract(before, after, HANDLING, "Txn")),
+        calls=calls,
+        failed_proposals=_count(failed) or 0,
     )
 
 
@@ -94,21 +119,35 @@ def quantile(buckets: Buckets, share: float) -> float | None:
     return None
 
 
-def _p99(before: Scrape | None, after: Scrape, metric: str, to: str = "") -> float | None:
-    now = after.histograms.get((metric, to), ())
-    then = before.histograms.get((metric, to), ()) if before else ()
-    return quantile(_delta(then, now), 0.99)
+def _summarize(buckets: Buckets) -> Timing:
+    count = _count(buckets[-1][1]) if buckets else None
+    if not count:
+        return Timing()
+    tail = quantile(buckets, min(0.99, (count - 2.5) / count)) if count >= 3 else None
+    return Timing(count, quantile(buckets, 0.5) or 0.0, tail or 0.0)
 
 
-def _worst_peer(before: Scrape | None, after: Scrape) -> float | None:
-    found = []
-    for metric, to in after.histograms:
-        if metric == PEER:
-            recent = _p99(before, after, metric, to)
-            value = recent if recent is not None else _p99(None, after, metric, to)
-            if value is not None:
-                found.append(value)
-    return max(found, default=None)
+def _subtract(before: Scrape | None, after: Scrape, metric: str, label: str = "") -> Buckets:
+    then = before.histograms.get((metric, label), ()) if before else ()
+    return _delta(then, after.histograms.get((metric, label), ()))
+
+
+def _time_peers(before: Scrape | None, after: Scrape) -> Iterator[PeerRoundTrip]:
+    for metric, to in sorted(after.histograms):
+        if metric == PEER and _MEMBER_ID.fullmatch(to):
+            buckets = _subtract(before, after, PEER, to)
+            if (p99 := quantile(buckets, 0.99)) is not None:
+                yield PeerRoundTrip(int(to, 16), p99, _summarize(buckets))
+
+
+def _count_calls(before: Scrape | None, after: Scrape) -> tuple[MethodCalls, ...]:
+    counts: Counter[str] = Counter()
+    failed: Counter[str] = Counter()
+    for (method, code), total in after.calls.items():
+        new = max(0, total - (before.calls.get((method, code), 0) if before else 0))
+        counts[method] += new
+        failed[method] += new if _FAILED.fullmatch(code) else 0
+    return tuple(MethodCalls(method, n, failed[method]) for method, n in sorted(counts.items()) if n)
 
 
 def _delta(before: Buckets, after: Buckets) -> Buckets:
@@ -121,7 +160,8 @@ def _delta(before: Buckets, after: Buckets) -> Buckets:
     return tuple(rising)
 
 
-def _restarted(before: Scrape, after: Scrape) -> bool:
+def has_restarted(before: Scrape, after: Scrape) -> bool:
+    """Whether the scrapes are of different processes."""
     was, now = before.gauges.get(STARTED), after.gauges.get(STARTED)
     if was is not None and now is not None:
         return abs(was - now) > 0.5
@@ -134,7 +174,8 @@ def _restarted(before: Scrape, after: Scrape) -> bool:
 
 def _samples(page: bytes) -> Iterator[tuple[str, Mapping[str, str], float]]:
     for line in page.split(b"\n"):
-        if not line.startswith(_PREFIXES):
+        # Nearly all of the 700 pairs of method and code never occur.
+        if not line.startswith(_PREFIXES) or (line.endswith(b"} 0") and line.startswith(HANDLED.encode())):
             continue
         text = line[:2000].decode("utf-8", "replace").strip()
         if "{" in text:

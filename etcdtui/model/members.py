@@ -146,6 +146,34 @@ class EndpointStatus:
 
 
 @dataclass(frozen=True, slots=True)
+class Timing:
+    """Summary of a histogram, in seconds. ``tail`` is the p99, but never above the third slowest sample, so
+    that one stall does not decide it; 0 with fewer than three samples."""
+
+    count: int = 0
+    median: float = 0.0
+    tail: float = 0.0
+
+
+@dataclass(frozen=True, slots=True)
+class PeerRoundTrip:
+    """Round trips of etcd's probes to one peer, in seconds."""
+
+    member_id: int
+    p99: float
+    timing: Timing = Timing()
+
+
+@dataclass(frozen=True, slots=True)
+class MethodCalls:
+    """Finished calls of one gRPC method. ``failed``: by the server's fault, not the client's."""
+
+    method: str
+    count: int
+    failed: int
+
+
+@dataclass(frozen=True, slots=True)
 class DiskMetrics:
     """Values from two scrapes of /metrics, in seconds. None: too few samples."""
 
@@ -156,3 +184,11 @@ class DiskMetrics:
     quota: int | None = None  # bytes
     window: float | None = None  # seconds between the scrapes; None: since the process started
     started: int | None = None  # start of the process, epoch seconds by its host's clock
+    requests_per_second: float | None = None  # finished gRPC calls; None without a window
+    peers: tuple[PeerRoundTrip, ...] = ()
+    fsync: Timing = Timing()
+    commit: Timing = Timing()
+    reads: Timing = Timing()  # Range; etcd times requests only with --metrics=extensive
+    writes: Timing = Timing()  # Txn
+    calls: tuple[MethodCalls, ...] = ()
+    failed_proposals: int = 0

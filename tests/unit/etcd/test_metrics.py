@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 
 from etcdtui.etcd import metrics
 from etcdtui.etcd.http1 import ResponseParser
+from etcdtui.model.members import MethodCalls
 from tests.recorded import NASTY, VERSIONS, recorded
 
 BOUNDS = (0.001, 0.002, 0.004, 0.008, math.inf)
@@ -60,6 +61,24 @@ def test_the_worst_peer_and_the_fall_back_to_all_time() -> None:
     expected = pytest.approx(0.004 + 0.004 * 0.99)
     assert metrics.between(None, scraped).peer_rtt_p99 == expected
     assert metrics.between(scraped, scraped).peer_rtt_p99 == expected
+    assert [peer.member_id for peer in metrics.between(None, scraped).peers] == [0xAA, 0xBB]
+
+
+def test_tail_ignores_two_stalls_but_not_three() -> None:
+    def tail(stalls: int) -> float:
+        return metrics.between(None, metrics.scrape(page(20, 0, 0, stalls, 0), 1.0)).fsync.tail
+
+    assert tail(2) <= 0.001 < 0.004 < tail(3)
+
+
+def test_calls_count_only_failures_of_the_server_in_the_window() -> None:
+    def scrape(taken: float, **codes: int) -> metrics.Scrape:
+        lines = (f'{metrics.HANDLED}{{grpc_code="{c}",grpc_method="Txn"}} {n}' for c, n in codes.items())
+        return metrics.scrape("\n".join(lines), taken)
+
+    found = metrics.between(scrape(0, OK=100, Unavailable=0), scrape(10, OK=130, Unavailable=15, NotFound=5))
+    assert found.calls == (MethodCalls("Txn", 50, 15),)
+    assert found.requests_per_second == 5
 
 
 @pytest.mark.parametrize("version", VERSIONS)
@@ -69,6 +88,7 @@ def test_real_pages(version: str) -> None:
     assert found.fsync_p99 is not None and 0 < found.fsync_p99 < 10
     assert found.commit_p99 is not None and 0 < found.commit_p99 < 10
     assert found.leader_changes is not None and found.leader_changes >= 1
+    assert found.fsync.count and found.commit.count
     assert found.quota == 2 * 1024**3
 
 
