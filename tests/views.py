@@ -17,7 +17,7 @@ from etcdtui.model.cluster.platform import (
     PodFacts,
 )
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView, Transport
-from etcdtui.model.members import DiskMetrics, EndpointStatus, Member, MemberList
+from etcdtui.model.members import DiskMetrics, EndpointStatus, Member, MemberList, Timing
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 
@@ -65,6 +65,13 @@ def endpoint(number: int, **changes: object) -> EndpointView:
         way=Transport.PIPE,
     )
     return replace(base, **changes)  # type: ignore[arg-type]
+
+
+def flushing(number: int, p99: float, *, median: float | None = None, **changes: object) -> EndpointView:
+    """A member whose flushes take this long, while its process answers at once."""
+    fsync = Timing(40, p99 if median is None else median, p99)
+    metrics = Reading(DiskMetrics(p99, 0.04, window=10.0, fsync=fsync), NOW)
+    return endpoint(number, **{"metrics": metrics, "diskless": LatencySeries((0.001,) * 5), **changes})
 
 
 def host(number: int, **changes: object) -> HostView:

@@ -53,7 +53,11 @@ def _defragment(options: argparse.Namespace) -> int:
 def _fix(options: argparse.Namespace) -> int:
     from etcdtui.procedures.repair.member_plan import RepairRequest
 
-    return _run(options, lambda view: RepairRequest(member_called(view, options.node).id))
+    def request(view: ClusterView) -> PlanRequest:
+        return RepairRequest(member_called(view, options.node).id)
+
+    config = cluster_config(options)
+    return run(config, request, dry_run=options.dry_run, yes=options.yes, as_json=options.json, measure=True)
 
 
 def _run(options: argparse.Namespace, request: Callable[[ClusterView], PlanRequest]) -> int:
@@ -68,10 +72,15 @@ def run(
     dry_run: bool,
     yes: bool,
     as_json: bool,
+    measure: bool = False,
 ) -> int:
     """Exit codes 0: done, or shown as requested; 1: a step was skipped, or
-    the plan was only shown; 2: not done."""
+    the plan was only shown; 2: not done. ``measure``: the plan depends on the members' metrics."""
+    from etcdtui.monitoring.readiness import MEASURE, is_measured
+
     with opened(config) as (cluster, operations):
+        if measure:
+            cluster.wait(is_measured, MEASURE)
         try:
             procedure = operations.plan(request(cluster.view()))
         except NotAllowed as refusal:

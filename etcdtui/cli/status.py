@@ -56,7 +56,7 @@ def _run(options: argparse.Namespace) -> int:
     from etcdtui.model.cluster.health import judge
     from etcdtui.model.findings.all_rules import find
     from etcdtui.monitoring.diagnoses import diagnose_members
-    from etcdtui.monitoring.readiness import DOUBT, is_confirmed, places_listed
+    from etcdtui.monitoring.readiness import DOUBT, MEASURE, is_confirmed, is_measured, places_listed
 
     config = cluster_config(options)
     timeout, longest = options.timeout or PATIENCE, options.timeout or LONGEST
@@ -70,6 +70,7 @@ def _run(options: argparse.Namespace) -> int:
     try:
         await_sources(cluster, timeout, longest)
         cluster.wait(places_listed, min(STORES, options.timeout or STORES))
+        cluster.wait(is_measured, min(MEASURE, timeout))
         view = cluster.wait(lambda later: is_confirmed(later) and not judge(later).doubtful, DOUBT)
         # The verdict stays the confirmed one.
         view = replace(view, probes=diagnose_members(cluster, options.timeout or DIAGNOSIS).probes)

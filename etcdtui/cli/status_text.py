@@ -62,6 +62,7 @@ def as_json(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, .
             {
                 "code": finding.code,
                 "cause": finding.cause,
+                "alert": finding.alert,
                 "severity": finding.severity.value,
                 "subject": finding.subject,
                 "sentence": finding.sentence,
@@ -101,6 +102,8 @@ def as_lines(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, 
             yield f"      → {text.clean(finding.next_step)}"
         if finding.evidence:
             yield f"      {text.clean(finding.evidence, 2000)}"
+        if finding.alert:
+            yield f"      Related alert: {finding.alert}"
     if any(finding.next_step for finding in findings):
         yield "  Keys and :commands work on the screen: run etcdtui."
 

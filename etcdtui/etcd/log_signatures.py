@@ -146,9 +146,12 @@ _KNOWN = (
     _known("clock", 48, r"prober found high clock drift", "its clock differs from a peer's"),
     _known("quota", 47, r"database space exceeded|alarm:NOSPACE", "its database is at the quota"),
     _known(
-        "slow-disk",
+        "slow-flush", 46, r"slow fdatasync|sync duration of .*expected less", "a flush took over a second"
+    ),
+    _known(
+        "slow-disk",  # etcd blames the disk here without measuring it
         45,
-        r"slow fdatasync|failed to send out heartbeat on time|overloaded likely from slow disk",
+        r"failed to send out heartbeat on time|overloaded likely from slow disk",
         "its disk or CPU is too slow",
     ),
     _known(

@@ -30,11 +30,13 @@ def pages() -> tuple[Page, ...]:
 
 
 def page(topic: str) -> Page:
-    """The page about ``topic``. Raises ConfigError with the closest match."""
+    """The page about ``topic``, which may be an alert. Raises ConfigError with the closest match."""
     found = {each.topic: each for each in pages()}
     word = topic.strip().lower().removesuffix(".md")
     if word in found:
         return found[word]
+    if f"`etcd{word.removeprefix('etcd')}`" in found["alerts"].text.lower():
+        return found["alerts"]
     raise ConfigError(f"The manual has no page {clean(topic, 40)!r}.", _instead(word, tuple(found.values())))
 
 

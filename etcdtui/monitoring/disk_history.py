@@ -1,4 +1,4 @@
-"""Usage history of the data disks, kept between runs, for a forecast of when they are full."""
+"""Figures that are kept between runs, for trends: usage of the data disks, database sizes, leader changes."""
 
 from __future__ import annotations
 
@@ -10,31 +10,32 @@ from etcdtui.monitoring.state_files import write_whole
 
 EVERY = 1800.0  # seconds between two entries
 KEPT = 7 * 86400.0
-Points = tuple[tuple[float, int], ...]  # epoch seconds and bytes in use, oldest first
+Points = tuple[tuple[float, int], ...]  # epoch seconds and the figure, oldest first
 
 
 class DiskHistory:
     """History of one cluster. Thread-safe; other processes may write the same file."""
 
-    def __init__(self, path: Path) -> None:
-        self._path = path
+    def __init__(self, path: Path, every: float = EVERY, kept: float = KEPT) -> None:
+        self._path, self._every, self._kept = path, every, kept
         self._lock = threading.Lock()
         self._known: dict[str, Points] | None = None
 
     def note(self, host: str, at: float, used: int) -> Points:
-        """Add a sample, at most one each ``EVERY`` seconds. Returns the history of the host."""
+        """Add a sample, at most one each ``every`` seconds. Returns the history of the host."""
         with self._lock:
             if self._known is None:
                 self._known = _read(self._path)
             points = self._known.get(host, ())
-            if points and 0 <= at - points[-1][0] < EVERY:
+            if points and 0 <= at - points[-1][0] < self._every:
                 return points
             # Another process may have written since; samples from the future were taken by a wrong clock.
             known = _read(self._path)
-            earlier = tuple(point for point in known.get(host, points) if at - KEPT < point[0] < at)
-            if not earlier or at - earlier[-1][0] >= EVERY:
+            earlier = tuple(point for point in known.get(host, points) if at - self._kept < point[0] < at)
+            if not earlier or at - earlier[-1][0] >= self._every:
                 earlier = (*earlier, (at, used))
-            self._known = known | {host: earlier}
+            fresh = {key: old for key, old in known.items() if old and old[-1][0] > at - self._kept}
+            self._known = fresh | {host: earlier}
             write_whole(self._path, self._known)
             return earlier
 

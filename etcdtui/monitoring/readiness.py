@@ -6,11 +6,13 @@ from typing import Any
 
 from etcdtui.model.cluster.member_state import MemberState, member_rows
 from etcdtui.model.cluster.reach import Reach
-from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.cluster.slowness import ENOUGH, is_suspect
+from etcdtui.model.cluster.view import ClusterView, Transport
 from etcdtui.model.problems import Fault
 from etcdtui.model.readings import Reading
 
 DOUBT = 3.0  # seconds for which a timeout or a lost quorum is checked again: load and elections pass
+MEASURE = 6.0  # seconds to wait at most for enough metrics
 
 
 def settled(view: ClusterView) -> bool:
@@ -49,6 +51,19 @@ def is_confirmed(view: ClusterView) -> bool:
     return not any(
         row.state in late and view.now - (row.since or view.now) < DOUBT for row in member_rows(view)
     )
+
+
+def is_measured(view: ClusterView) -> bool:
+    """Whether each voting member was scraped twice, and for some seconds if it looks slow."""
+    for row in member_rows(view):
+        if not row.votes or row.endpoint is None or row.endpoint.way is not Transport.PIPE:
+            continue
+        metrics = row.endpoint.metrics.value
+        if row.endpoint.metrics.problem is None and (
+            metrics is None or metrics.window is None or (metrics.window < ENOUGH and is_suspect(metrics))
+        ):
+            return False
+    return True
 
 
 def ssh_tried(view: ClusterView) -> bool:

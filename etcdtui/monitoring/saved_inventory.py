@@ -30,11 +30,13 @@ class Inventory:
 
 
 class Memory:
-    """The inventory of one cluster, saved whenever it changes, and the usage history of its disks."""
+    """The inventory of one cluster, saved whenever it changes, and the histories of some figures."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
         self.disks = DiskHistory(path.parent.parent / "disks" / path.name)
+        self.changes = DiskHistory(path.parent.parent / "elections" / path.name, every=30.0, kept=600.0)
+        self.sizes = DiskHistory(path.parent.parent / "sizes" / path.name, every=300.0, kept=4 * 3600.0)
         self._known = Inventory()
 
     def recall(self) -> Inventory:

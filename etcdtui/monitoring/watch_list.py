@@ -232,7 +232,7 @@ class WatchList:
             new, gone = self._state.set_endpoints(urls)
             ended = [self._endpoints.pop(url) for url in gone if url in self._endpoints]
             begun = [
-                EndpointWatcher(url, self._state, self.selector, self.members_told, self._alive)
+                EndpointWatcher(url, self._state, self.selector, self.members_told, self._alive, self._memory)
                 for url in urls
                 if url in new and not self._closed
             ]

@@ -25,4 +25,10 @@ def in_full(finding: Finding) -> list[Paragraph]:
     """Including the evidence, between the fact and the next step."""
     fact, *step = item(finding).paragraphs
     evidence = Paragraph((("  ", Role.PLAIN), (clean(finding.evidence, 2000), Role.MUTED)), 2)
-    return [fact, *([evidence] if finding.evidence else []), *step]
+    return [fact, *([evidence] if finding.evidence else []), *name_alert(finding), *step]
+
+
+def name_alert(finding: Finding) -> list[Paragraph]:
+    """Nothing if OpenShift has no alert for it."""
+    line = (("  ", Role.PLAIN), (f"Related alert: {finding.alert}", Role.MUTED))
+    return [Paragraph(line, 2)] if finding.alert else []

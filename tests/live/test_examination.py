@@ -254,7 +254,7 @@ def test_a_member_that_answers_late(cluster: Watched) -> None:
     cluster.lab.do("slow", M3)
     cluster.until(state(MemberState.SLOW))
     seen = look(cluster, M3)
-    assert seen.cause in (Cause.SLOW, Cause.SLOW_DISK), seen.sentence
+    assert seen.cause is Cause.SLOW, seen.sentence
     assert seen.advice is Advice.REPAIR and M3 in seen.sentence
 
 

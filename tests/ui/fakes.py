@@ -22,7 +22,7 @@ from etcdtui.model.cluster.platform import (
 )
 from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView, Transport
-from etcdtui.model.members import DiskMetrics, EndpointStatus, Member, MemberList
+from etcdtui.model.members import DiskMetrics, EndpointStatus, Member, MemberList, Timing
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from etcdtui.monitoring.command_log import CommandRecord
@@ -223,7 +223,11 @@ def slow() -> ClusterView:
         status=Reading(status(0xA3, applied=18_442_095), view.now - 0.4),
         linearizable=wave(0.18),
         serializable=wave(0.15),
-        metrics=Reading(DiskMetrics(0.812, 0.040, 0.002, 3, 8192 * MIB, 600.0), view.now - 4),
+        diskless=wave(0.001),
+        metrics=Reading(
+            DiskMetrics(0.812, 0.040, 0.002, 3, 8192 * MIB, 600.0, fsync=Timing(900, 0.3, 0.812)),
+            view.now - 4,
+        ),
     )
 
 

@@ -115,10 +115,15 @@ def _dated(view: ClusterView, rows: list[MemberHealth]) -> list[MemberHealth]:
 
 
 def is_slow(series: LatencySeries) -> bool:
-    """Whether the median of the last samples exceeds the limit; a single slow response does not count."""
-    recent = [s for s in series.samples[-RECENT:] if s is not None]
-    middle = percentile(recent, 0.5)
-    return len(recent) >= 3 and middle is not None and middle > SLOW_READ
+    """Whether the median of the last samples exceeds the limit; a single slow response does not count. After
+    a longer slow time it takes three quick ones in a row to end it, so that the state does not flap."""
+    still = any(s is not None and s > SLOW_READ for s in series.samples[-3:])
+    return _is_mostly_slow(series, RECENT) or (still and _is_mostly_slow(series, 3 * RECENT))
+
+
+def _is_mostly_slow(series: LatencySeries, last: int) -> bool:
+    recent = [s for s in series.samples[-last:] if s is not None]
+    return len(recent) >= 3 and (percentile(recent, 0.5) or 0.0) > SLOW_READ
 
 
 def _leader(view: ClusterView) -> EndpointView | None:

@@ -52,6 +52,10 @@ class EndpointView:
     port: int | None = None  # port of its HTTP gateway, if that is used
     asked_through: str = ""  # the query host of its last answer or failure
     indexes: tuple[tuple[float, int], ...] = ()  # its last raft indexes with their times, oldest first
+    diskless: LatencySeries = field(default_factory=LatencySeries)  # of /version, only while it seems slow
+    # With their times, oldest first, also from earlier runs: leader changes of this process, database sizes.
+    change_history: tuple[tuple[float, int], ...] = ()
+    size_history: tuple[tuple[float, int], ...] = ()
 
     @property
     def fresh(self) -> float:

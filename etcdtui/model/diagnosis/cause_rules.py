@@ -9,19 +9,19 @@ from collections.abc import Callable
 
 from etcdtui.model.cluster.certificate_expiry import advise_rotation
 from etcdtui.model.cluster.health import Level, MemberState, in_words
-from etcdtui.model.cluster.latency import COMMIT_ALERT, FSYNC_ALERT
 from etcdtui.model.cluster.member_state import LAGGING
 from etcdtui.model.cluster.platform import CLOCK_LIMIT
 from etcdtui.model.cluster.probe import Port, Try
 from etcdtui.model.cluster.surplus_member import surplus
 from etcdtui.model.diagnosis import early_rules as early
+from etcdtui.model.diagnosis import slow_rules
 from etcdtui.model.diagnosis import unreachable_rules as silence
 from etcdtui.model.diagnosis.causes import START_WITHOUT_API, Advice, Cause, Diagnosis, Sure
 from etcdtui.model.diagnosis.evidence import NO_WAY, Evidence, hosts_of
 from etcdtui.model.diagnosis.unreachable_rules import seen_by
 from etcdtui.model.diagnosis.unread_host_rules import diagnose_unread_host
 from etcdtui.model.problems import Fault
-from etcdtui.text import age, listed, milliseconds
+from etcdtui.text import age, listed
 
 # openssl's error codes for invalid certificates
 _BY_CODE = {9: Cause.NOT_YET_VALID, 10: Cause.EXPIRED, 62: Cause.MISNAMED, 64: Cause.MISNAMED}
@@ -250,31 +250,6 @@ def clock(e: Evidence) -> Diagnosis | None:
     return Diagnosis(Cause.CLOCK, what, tuple(because), sure)
 
 
-def _slow(e: Evidence) -> Diagnosis | None:
-    metrics = e.row.endpoint.metrics.value if e.row.endpoint and e.row.current else None
-    fsync, commit = (metrics.fsync_p99, metrics.commit_p99) if metrics else (None, None)
-    numbers = f"fsync p99 {milliseconds(fsync)} ms, commit p99 {milliseconds(commit)} ms"
-    words = e.said("slow-disk")
-    if (fsync or 0) > FSYNC_ALERT or (commit or 0) > COMMIT_ALERT:
-        because: tuple[str, ...] = (numbers, *((f"its log: {words.line}",) if words else ()))
-        sure = Sure.CERTAIN if words else Sure.LIKELY
-        return Diagnosis(
-            Cause.SLOW_DISK, f"slow disk on {e.name}: fsync p99 {milliseconds(fsync)} ms", because, sure
-        )
-    caught = e.running and e.container is not None and e.container.process == "T"
-    if caught and not e.answering_late:
-        because = ("its process was seen stopped (state T), although it answers", numbers)
-        return Diagnosis(Cause.SLOW, f"etcd on {e.name} pauses again and again", because)
-    if not e.answering_late:
-        return None
-    median = e.row.endpoint.serializable.percentile(0.5) if e.row.endpoint else None
-    because = (f"a local read takes {milliseconds(median)} ms (median)", numbers)
-    if words is not None:
-        because += (f"its log: {words.line}",)
-        return Diagnosis(Cause.SLOW_DISK, f"{e.name} is slow because of its disk", because)
-    return Diagnosis(Cause.SLOW, f"{e.name} is slow, its disk is fast", because)
-
-
 def _behind(e: Evidence) -> Diagnosis | None:
     learner = e.row.state is MemberState.LEARNER
     if not e.row.current or (not learner and (e.row.lag is None or e.row.lag <= LAGGING)):
@@ -323,6 +298,7 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     silence.full_disk,
     silence.ended,
     silence.diagnose_defragmentation,
+    slow_rules.diagnose_stalling_disk,
     silence.frozen,
     _certificate,
     _tls,
@@ -335,7 +311,7 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     _alarm,
     _diagnose_kubelet,
     clock,
-    _slow,
+    slow_rules.diagnose_slowness,
     _behind,
     early.soon,
     _well,

@@ -7,10 +7,11 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from etcdtui.model.cluster.health import MemberState
-from etcdtui.model.cluster.latency import COMMIT_ADVICE, COMMIT_ALERT, FSYNC_ADVICE, FSYNC_ALERT
+from etcdtui.model.cluster.latency import COMMIT_ADVICE, FSYNC_ADVICE
 from etcdtui.model.cluster.member_state import LAGGING
 from etcdtui.model.cluster.platform import CLOCK_LIMIT
 from etcdtui.model.cluster.probe import Try
+from etcdtui.model.cluster.slowness import has_slow_flushes, is_starved
 from etcdtui.model.diagnosis.evidence import Evidence, hosts_of
 from etcdtui.model.problems import Fault
 from etcdtui.text import age, counted, grouped, listed, milliseconds, size
@@ -198,8 +199,7 @@ def _disk(e: Evidence) -> _Seen:
     disk = (own.disk if own else None) or (facts.data_disk if facts else None)
     words, bad = [], False
     if metrics is not None and metrics.fsync_p99 is not None:
-        slow = metrics.fsync_p99 > FSYNC_ALERT or (metrics.commit_p99 or 0) > COMMIT_ALERT
-        bad = e.row.current and slow
+        bad = e.row.current and has_slow_flushes(metrics) and not is_starved(e.row)
         fsync, commit = milliseconds(metrics.fsync_p99), milliseconds(metrics.commit_p99)
         since = "" if e.row.current else "last known "
         words.append(f"{since}fsync p99 {fsync} ms")
@@ -222,7 +222,7 @@ def _disk(e: Evidence) -> _Seen:
             else f"{data.path} holds no data"
         )
         bad = bad or (not data.present and e.row.member.started)
-    signature = e.said("slow-disk", "full")
+    signature = e.said("slow-flush", "slow-disk", "full")
     if signature is not None:
         evidence.append(f"its log: {signature.line}")
     if not words and not evidence:

@@ -18,6 +18,7 @@ from etcdtui.model.findings import (
     performance,
     platform,
     quorum,
+    traffic,
 )
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Rule, Severity
@@ -27,6 +28,7 @@ RULES: tuple[Rule, ...] = (
     *quorum.RULES,
     *members.RULES,
     *performance.RULES,
+    *traffic.RULES,
     *platform.RULES,
     *hosts.RULES,
     *locks.RULES,
@@ -89,6 +91,11 @@ def _cause(finding: Finding, there: Mapping[str, Finding]) -> Finding:
 
 
 def _with(finding: Finding, effects: Iterable[Finding]) -> Finding:
-    told = [finding.evidence, *(effect.sentence for effect in effects)]
+    told = [finding.evidence, *(_name_alert(effect) for effect in effects)]
     worst = min((finding, *effects), key=lambda f: _ORDER[f.severity]).severity
     return replace(finding, evidence=" ".join(words for words in told if words), severity=worst)
+
+
+def _name_alert(effect: Finding) -> str:
+    """The pager may have named the effect, not its cause."""
+    return f"{effect.sentence.removesuffix('.')} ({effect.alert})." if effect.alert else effect.sentence

@@ -35,6 +35,10 @@ class Code(StrEnum):
     DISK_LATENCY = "disk-latency", 5
     DISK_SLOW = "disk-slow", 3
     NETWORK_SLOW = "network-slow", 3
+    LEADER_CHANGES = "leader-changes", 3
+    REQUESTS_SLOW = "requests-slow", 3
+    REQUESTS_FAIL = "requests-fail", 3
+    PROPOSALS_FAIL = "proposals-fail", 3
     MEMBER_LAGS = "member-lags", 3
     QUOTA_CRITICAL = "quota-critical", 2
     QUOTA_LOW = "quota-low", 3

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from etcdtui.model.cluster.health import ClusterHealth, Level, MemberHealth, MemberState
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.members import Member
 from etcdtui.way_on import WayOn
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
     from etcdtui.model.diagnosis.causes import Cause
 
 NO_HOST, NO_NETWORK = "no-host", "no-network"  # keys: no host lets us in; none can be reached at all
+SLOW_DISK = "slow-disk"  # key of the finding about all members with slow flushes
 
 
 class Severity(StrEnum):
@@ -50,6 +52,7 @@ class Finding:
     effect_of: tuple[str, ...] = ()
     cause: Cause | None = None
     way: WayOn | None = None  # what ``next_step`` says, where it is about a member
+    alert: Alert | None = None
 
 
 Rule = Callable[[ClusterView, ClusterHealth], Iterator[Finding]]
@@ -58,6 +61,11 @@ Rule = Callable[[ClusterView, ClusterHealth], Iterator[Finding]]
 def member_key(member: Member) -> str:
     """Key of the finding about a failed member."""
     return f"member-{member.hex_id}"
+
+
+def slow_key(member: Member) -> str:
+    """Key of the finding about a slow member."""
+    return f"slow-{member.hex_id}"
 
 
 def failed_members(health: ClusterHealth) -> tuple[MemberHealth, ...]:

@@ -19,6 +19,7 @@ from etcdtui.model.cluster.health import ClusterHealth, not_in_cluster
 from etcdtui.model.cluster.platform import CLOCK_LIMIT, Certificate, HostFacts
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import (
     NO_HOST,
@@ -322,13 +323,15 @@ def signers(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         stops = (
             "members and API servers reject each other" if name == "etcd-signer" else "etcd has no metrics"
         )
+        critical = left < SIGNER_CRITICAL * 86400
         yield Finding(
             Code.SIGNER_EXPIRES,
             f"signer-{name}",
-            Severity.CRITICAL if left < SIGNER_CRITICAL * 86400 else Severity.WARNING,
+            Severity.CRITICAL if critical else Severity.WARNING,
             f"The CA {name} {when}.",
             f"From {datetime.fromtimestamp(end, UTC):%Y-%m-%d} on {stops}. No certificate outlasts it.",
             advise_rotation(view.api.value),
+            alert=Alert.SIGNER_CRITICAL if critical else Alert.SIGNER_WARNING,
         )
 
 

@@ -8,9 +8,11 @@ from etcdtui import text
 from etcdtui.model.advice.next_step import advise_member
 from etcdtui.model.cluster.etcd_versions import landmines
 from etcdtui.model.cluster.health import ClusterHealth, Level, MemberHealth, MemberState
+from etcdtui.model.cluster.member_state import DENYING
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.report import Cause, get_diagnosis
+from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Rule, Severity, member_key, only_leaderless
 from etcdtui.model.problems import Fault
@@ -46,6 +48,7 @@ def failed(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             effect_of=("quorum",) if only_leaderless(health, row) else (),
             cause=seen.cause if seen else None,
             way=way,
+            alert=Alert.NO_LEADER if row.state in DENYING else Alert.MEMBERS_DOWN,
         )
 
 

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 
 from etcdtui import text
 from etcdtui.model.advice.database_growth import growth
+from etcdtui.model.cluster.growth_rate import growing
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState, is_slow
 from etcdtui.model.cluster.latency import (
     COMMIT_ADVICE,
@@ -15,18 +17,21 @@ from etcdtui.model.cluster.latency import (
     FSYNC_ADVICE,
     FSYNC_ALERT,
 )
-from etcdtui.model.cluster.view import FRESH_METRICS, ClusterView
+from etcdtui.model.cluster.slowness import get_metrics, has_slow_disk, has_slow_flushes, is_starved
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import Code
-from etcdtui.model.findings.finding import Finding, Rule, Severity
+from etcdtui.model.findings.finding import SLOW_DISK, Finding, Rule, Severity, member_key, slow_key
 from etcdtui.model.members import DiskMetrics
 from etcdtui.model.write_keys import WriteKey
 
-RTT_ALERT = 0.15  # seconds, p99; limit of the alert etcdMemberCommunicationSlow
 QUOTA_WARNING, QUOTA_CRITICAL = 0.75, 0.85  # limits of OpenShift's alert etcdDatabaseQuotaLowSpace
 # limits of the alert etcdDatabaseHighFragmentationRatio
 FRAGMENTED_SHARE, FRAGMENTED_BYTES = 0.5, 104_857_600
 SOON = 14  # days until the quota is reached below which growth is a warning
-SLOW_DISK = "slow-disk"  # key of the finding about all slow disks
+RUSH, RUSH_SEEN = 4 * 3600.0, 600.0  # seconds: horizon of etcdExcessiveDatabaseGrowth; shortest trend
+ADVICE_WINDOW = 10.0  # seconds; the p99 of a shorter time is its slowest flush
 LAG_ENTRIES = 5000  # a follower that is further behind gets a complete snapshot (catch-up entries)
 
 
@@ -36,18 +41,22 @@ def slow_reads(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         if row.endpoint is None:
             continue
         name = row.member.label
-        if row.state is MemberState.SLOW:
+        now, starved = get_metrics(view, row), is_starved(row)
+        flushes = now is not None and has_slow_flushes(now)
+        if row.state is MemberState.SLOW or (row.well and starved and flushes):
             median = text.milliseconds(row.endpoint.serializable.percentile(0.5))
+            why = " It is late even without its disk: it likely lacks CPU or memory." if starved else ""
             yield Finding(
                 Code.MEMBER_SLOW,
-                f"slow-{row.member.hex_id}",
+                slow_key(row.member),
                 Severity.WARNING,
                 f"{name} is slow: a local read takes {median} ms.",
-                "Median; a few ms are normal.",
+                f"Median; a few ms are normal.{why}",
                 f"enter: diagnose {name}. Do not remove it, it votes.",
                 name,
                 member_id=row.member.id,
-                effect_of=(SLOW_DISK,) if (now := _now(view, row)) and _alarms(now) else (),
+                effect_of=(SLOW_DISK,) if flushes and not starved else (),
+                alert=_choose_alert(now) if now and flushes and starved else None,
             )
         elif row.well and is_slow(row.endpoint.linearizable) and row.role != "leader":
             leader = health.leader.member.label if health.leader else "the leader"
@@ -60,7 +69,7 @@ def slow_reads(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 "Its local reads are fast.",
                 f"Check {leader} and the network between the members.",
                 name,
-                effect_of=(f"slow-{health.leader.member.hex_id}",) if health.leader else (),
+                effect_of=(slow_key(health.leader.member), SLOW_DISK) if health.leader else (),
             )
 
 
@@ -83,12 +92,16 @@ SCALES = (
 
 def slow_disks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Slow disks, by etcd's alert limits and, for the others, by its recommendation."""
-    measured = [(row, now) for row in health.members if (now := _now(view, row)) and now.window is not None]
-    alarming = [(row, now) for row, now in measured if _alarms(now)]
+    # A process that waits for a CPU counts that time as its disk's.
+    measured = [
+        (row, now) for row in health.members if (now := get_metrics(view, row)) and not is_starved(row)
+    ]
+    alarming = [(row, now) for row, now in measured if has_slow_flushes(now)]
     if alarming:
         yield _alarm(alarming, shared=len(alarming) == len(health.members) > 1)
+    others = [(row, now) for row, now in measured if not has_slow_flushes(now)]
     for scale in SCALES:
-        above = [(row, scale.of(now) or 0) for row, now in measured if not _alarms(now)]
+        above = [(row, scale.of(now) or 0) for row, now in others if (now.window or 0) >= ADVICE_WINDOW]
         advised = [(row, p99) for row, p99 in above if p99 > scale.advice]
         if advised:
             slow = text.listed([f"{row.member.label} {text.milliseconds(p99)}" for row, p99 in advised])
@@ -105,25 +118,26 @@ def slow_disks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             )
 
 
-def _alarms(metrics: DiskMetrics) -> bool:
-    """Whether a disk is slower than etcd's alerts allow. Values since the process start say nothing about the
-    present."""
-    return metrics.window is not None and any((scale.of(metrics) or 0) > scale.alert for scale in SCALES)
+def _choose_alert(metrics: DiskMetrics) -> Alert:
+    return Alert.COMMIT if metrics.commit.tail > COMMIT_ALERT >= metrics.fsync.tail else Alert.FSYNC
 
 
 def _alarm(slow: Sequence[tuple[MemberHealth, DiskMetrics]], *, shared: bool) -> Finding:
     """One finding for all these members; `enter` diagnoses the slowest. ``shared``: no disk is fast."""
-    readings = [(scale.of(metrics) or 0, scale, row) for row, metrics in slow for scale in SCALES]
-    p99, scale, row = max(readings, key=lambda reading: reading[0] / reading[1].alert)
-    name, worst = row.member.label, text.milliseconds(p99)
-    window = _window(next(metrics.window for one, metrics in slow if one is row))
+    row, metrics = max(slow, key=lambda one: max(one[1].fsync.tail, one[1].commit.tail))
+    alert = _choose_alert(metrics)
+    scale = SCALES[alert is Alert.COMMIT]
+    name, worst = row.member.label, text.milliseconds(scale.of(metrics))
+    disk = has_slow_disk(row, metrics)
+    why = "Its process answers at once" if disk else "The cause is the disk, or too little CPU"
+    window = f"Over the last {text.age(metrics.window or 0)}. {why}."
     if len(slow) == 1:
-        sentence = f"{name}: slow disk, {scale.name} p99 {worst} ms."
+        sentence = f"{name}: slow {'disk' if disk else 'flushes'}, {scale.name} p99 {worst} ms."
         evidence = f"{_measured(slow[0][1])}. {window} Take no backup from this member."
         step = f"enter: diagnose {name}. Do not remove it, it votes."
     else:
         names = text.listed([one.member.label for one, _ in slow])
-        sentence = f"Slow disks (up to {worst} ms): {names}."
+        sentence = f"Slow {'disks' if disk else 'flushes'} (up to {worst} ms): {names}."
         each = "; ".join(f"{one.member.label}: {_measured(metrics)}" for one, metrics in slow)
         evidence = f"{each}. {window}{' Check the storage that they share.' if shared else ''}"
         step = f"enter: diagnose {name}, the slowest. Remove no member."
@@ -136,6 +150,9 @@ def _alarm(slow: Sequence[tuple[MemberHealth, DiskMetrics]], *, shared: bool) ->
         step,
         name if len(slow) == 1 else "",
         member_id=row.member.id,
+        effect_of=tuple(member_key(one.member) for one, _ in slow) if len(slow) == 1 else (),
+        cause=Cause.SLOW_DISK if disk else None,
+        alert=alert,
     )
 
 
@@ -147,29 +164,10 @@ def _measured(metrics: DiskMetrics) -> str:
     )
 
 
-def _now(view: ClusterView, row: MemberHealth) -> DiskMetrics | None:
-    """Current disk metrics of a member; None if it does not respond."""
-    if row.endpoint is None or not row.current:
-        return None
-    return row.endpoint.metrics.current(view.now, FRESH_METRICS)
-
-
-def slow_peers(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Slow network between members, and members far behind the leader."""
+def find_lag(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """Members far behind the leader."""
     for row in health.members:
-        metrics = _now(view, row)
-        rtt = metrics.peer_rtt_p99 if metrics and metrics.window is not None else None
         name = row.member.label
-        if rtt is not None and rtt > RTT_ALERT:
-            yield Finding(
-                Code.NETWORK_SLOW,
-                f"rtt-{row.member.hex_id}",
-                Severity.WARNING,
-                f"{name}: slow network, peer round trip p99 {text.milliseconds(rtt)} ms.",
-                f"The alert is at {RTT_ALERT * 1000:.0f} ms.",
-                "Check the network between the control plane hosts.",
-                name,
-            )
         if row.lag is not None and row.lag > LAG_ENTRIES:
             yield Finding(
                 Code.MEMBER_LAGS,
@@ -203,6 +201,7 @@ def sizes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"{WriteKey.DEFRAGMENTATION.shown(view.read_only)}",
                 name,
                 effect_of=("alarm-nospace",),
+                alert=Alert.QUOTA,
             )
         elif used > FRAGMENTED_BYTES and used < size * FRAGMENTED_SHARE:
             step = "Defragment at a quiet time, it blocks the member"
@@ -216,29 +215,46 @@ def sizes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 "Compaction freed them; the file keeps its size.",
                 f"{step}: {WriteKey.DEFRAGMENTATION.shown(view.read_only)}",
                 name,
+                alert=Alert.FRAGMENTATION,
             )
 
 
 def grows(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Growth that reaches the quota soon, long before the size itself causes a warning."""
-    sized = [(row.status.db_size, row.quota) for row in health.members if row.status and row.current]
-    largest, quota = max(sized, key=lambda known: known[0], default=(0, None))
-    if not quota or largest / quota > QUOTA_WARNING:
+    sized = [(row.status.db_size, row) for row in health.members if row.status and row.current]
+    if not sized:
         return
-    known = growth(view, largest, quota)
-    if known.days_left is not None and known.days_left < SOON:
-        yield Finding(
-            Code.DATABASE_GROWS,
-            "growth",
-            Severity.WARNING,
-            f"The database grows {text.size(known.per_day)} a day: quota reached in {known.days_left:.0f} d.",
-            f"{text.size(largest)} of {text.size(quota)}; by the sizes of the last backups.",
-            "c on a backup shows what grew. At the quota etcd accepts no writes.",
-        )
+    largest, row = max(sized, key=lambda known: known[0])
+    if not (quota := row.quota) or largest >= quota:
+        return
+    known, rate = growth(view, largest, quota), _measure_rush(view, row, largest)
+    if rate * RUSH > quota - largest:
+        pace = f"{text.size(rate * 3600)} an hour: quota reached in {text.age((quota - largest) / rate)}"
+        source = "its sizes in the last hours"
+    elif known.days_left is not None and known.days_left < SOON and largest / quota <= QUOTA_WARNING:
+        pace = f"{text.size(known.per_day)} a day: quota reached in {known.days_left:.0f} d"
+        source = "the sizes of the last backups"
+    else:
+        return
+    yield Finding(
+        Code.DATABASE_GROWS,
+        "growth",
+        Severity.WARNING,
+        f"The database grows {pace}.",
+        f"{text.size(largest)} of {text.size(quota)}; by {source}.",
+        "c on a backup shows what grew. At the quota etcd accepts no writes.",
+        effect_of=("alarm-nospace", f"quota-{row.member.hex_id}"),
+        alert=Alert.GROWTH,
+    )
 
 
-def _window(seconds: float | None) -> str:
-    return "Since it started." if seconds is None else f"Over the last {text.age(seconds)}."
+def _measure_rush(view: ClusterView, row: MemberHealth, size: int) -> float:
+    """Bytes a second over the last hours; 0 unless it grew more than once: one import is no trend."""
+    saved = row.endpoint.size_history if row.endpoint else ()
+    points = [*((at, was) for at, was in saved if 0 < view.now - at <= RUSH), (view.now, size)]
+    grown = growing(points)
+    steps = sum(after > before for (_, before), (_, after) in pairwise(points))
+    return grown.rate if grown.seconds >= RUSH_SEEN and steps > 1 else 0.0
 
 
-RULES: tuple[Rule, ...] = (slow_reads, slow_disks, slow_peers, sizes, grows)
+RULES: tuple[Rule, ...] = (slow_reads, slow_disks, find_lag, sizes, grows)

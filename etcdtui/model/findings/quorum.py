@@ -9,6 +9,7 @@ from etcdtui.model.advice.quorum_return import advise_recovery
 from etcdtui.model.cluster.health import ClusterHealth, Level, MemberState, advise_access
 from etcdtui.model.cluster.topology import keeper
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import (
     NO_HOST,
@@ -36,6 +37,7 @@ def quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             way.sentence,
             member_id=way.member_id,
             way=way,
+            alert=Alert.INSUFFICIENT_MEMBERS,
         )
     elif health.level is Level.UNKNOWN and other is not None and other.hosted:
         yield Finding(

@@ -12,7 +12,6 @@ from dataclasses import replace
 
 from etcdtui.errors import EtcdTuiError, TimedOut, TlsFailed, UnexpectedOutput, Unreachable
 from etcdtui.etcd import gateway_api as gateway
-from etcdtui.etcd import metrics
 from etcdtui.etcd.gateway_api import GatewayError
 from etcdtui.etcd.http1 import NoGateway
 from etcdtui.model.cluster.latency import LatencySeries, ReadTimes
@@ -24,7 +23,9 @@ from etcdtui.monitoring.etcdctl import ask_etcdctl
 from etcdtui.monitoring.gateway_connection import client_port, gateway_ports, open_pipe
 from etcdtui.monitoring.problems import problem_of
 from etcdtui.monitoring.query_host import QueryHost, QueryHostSelector
+from etcdtui.monitoring.saved_inventory import Memory
 from etcdtui.monitoring.watchers.late_read import LateRead
+from etcdtui.monitoring.watchers.member_metrics import MemberMetrics
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
@@ -32,8 +33,7 @@ PATIENCE = 1.0  # seconds without an answer after which a member counts as silen
 SLOWEST = 3.0  # the same for one whose last answers came late: it is slow, not silent
 GIVE_UP = 8.0  # seconds of silence after which a new pipe is opened
 INDEXES = 4  # raft indexes that are kept, to distinguish lag from load
-METRICS_EVERY = 10.0  # seconds
-MEMBERS_EVERY = 3.0
+MEMBERS_EVERY = 3.0  # seconds
 GATEWAY_AGAIN = 60.0  # seconds of polling by etcdctl before the gateway is tried again
 SHORTEST = 0.0001  # seconds: no latency is shown as zero
 
@@ -57,6 +57,7 @@ class EndpointWatcher(Watcher):
         selector: QueryHostSelector,
         told: Told,
         alive: Callable[[str], bool],
+        memory: Memory | None = None,
     ) -> None:
         super().__init__(f"endpoint {url}", state)
         self.url = url
@@ -71,8 +72,7 @@ class EndpointWatcher(Watcher):
         self._silent_since: float | None = None
         self._leader = True
         self._learner = False
-        self._scrape: metrics.Scrape | None = None
-        self._next_metrics = 0.0
+        self._metrics = MemberMetrics(url, state, memory)
         self._next_members = 0.0
         self._port = 0  # port of the open pipe
         self._without: tuple[int, ...] = ()  # ports without a reachable gateway
@@ -217,20 +217,24 @@ class EndpointWatcher(Watcher):
         times: dict[int, float] = {}
         listed: MemberList | None = None
         own: Problem | None = None
+        first = [gateway.version()] if self._metrics.in_doubt else []  # it needs no disk
         try:
-            for answer in pipe.ask(requests, self._patience):
-                times[answer.index] = answer.seconds
+            for answer in pipe.ask([*first, *requests], self._patience):
+                if (index := answer.index - len(first)) < 0:
+                    self._metrics.note_diskless(answer.seconds - (self.state.way_to(query_host.host) or 0.0))
+                    continue
+                times[index] = answer.seconds
                 try:
-                    if answer.index == 0:
+                    if index == 0:
                         gateway.check_read(answer.response)
-                    elif answer.index == 1:
+                    elif index == 1:
                         self._told_status(gateway.parse_status(answer.response), self._port)
-                    elif ask_members and answer.index == 2:
+                    elif ask_members and index == 2:
                         listed = gateway.parse_member_list(answer.response)
                     else:
                         gateway.check_read(answer.response)
                 except GatewayError as error:
-                    if answer.index == 1:
+                    if index == 1:
                         raise
                     own = error.problem
         except TimedOut:
@@ -248,8 +252,8 @@ class EndpointWatcher(Watcher):
         if on_top is not None:
             self._took(times[last])
         self._told_reads(query_host, times.get(0), on_top, own)
-        if now >= self._next_metrics and pipe.usable:
-            self._ask_metrics(pipe)
+        if self._metrics.due and pipe.usable and not self._metrics.ask(pipe, self._patience):
+            self._drop()
 
     def _told_status(self, status: EndpointStatus, port: int) -> None:
         self._leader, self._learner = status.leader_id != 0, status.learner
@@ -274,6 +278,7 @@ class EndpointWatcher(Watcher):
         serializable = None if own is None else max(SHORTEST, own - way)
         linearizable = None if on_top is None or refused or serializable is None else serializable + on_top
         now = self.state.clock()
+        self._metrics.note_read(serializable)
 
         def change(endpoint: EndpointView) -> EndpointView:
             reads = endpoint.reads
@@ -351,25 +356,7 @@ class EndpointWatcher(Watcher):
         if pipe is not None:
             pipe.close()
 
-    # metrics and etcdctl
-
-    def _ask_metrics(self, pipe: GatewayPipe) -> None:
-        self._next_metrics = time.monotonic() + METRICS_EVERY
-        now = self.state.clock()
-        try:
-            for answer in pipe.ask([gateway.metrics()], self._patience):
-                page = gateway.parse_metrics(answer.response)
-                self._told_metrics(metrics.scrape(page, time.monotonic()), now)
-        except EtcdTuiError as error:
-            # Missing metrics do not make a member unhealthy.
-            self._drop()
-            problem = problem_of(error)
-            self.state.endpoint(self.url, lambda e: replace(e, metrics=e.metrics.failed(problem, now)))
-
-    def _told_metrics(self, scrape: metrics.Scrape, now: float) -> None:
-        known = metrics.between(self._scrape, scrape)
-        self._scrape = scrape
-        self.state.endpoint(self.url, lambda e: replace(e, metrics=e.metrics.good(known, now)))
+    # by etcdctl
 
     def _ask_etcdctl(self, query_host: QueryHost) -> None:
         self.period = 5.0

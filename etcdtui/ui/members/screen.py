@@ -19,6 +19,7 @@ from etcdtui.ui import bindings as keys
 from etcdtui.ui import requests
 from etcdtui.ui.background import CallEnded, in_background
 from etcdtui.ui.documents.document import Document, DocumentScreen
+from etcdtui.ui.finding_text import name_alert
 from etcdtui.ui.members.details import member_document
 from etcdtui.ui.members.diagnosis_text import examined, log_lines
 from etcdtui.ui.messages import ReplaceWanted
@@ -190,7 +191,8 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
                 paragraphs = list(known.paragraphs)
             case _:
                 told = examined(seen, self._advise(state), read_only=self.app.cluster.read_only)
-                paragraphs = [*self._trouble(), *told]
+                own = (one for one in state.findings if one.member_id == self.member_id)
+                paragraphs = [*self._trouble(), *told, *(line for one in own for line in name_alert(one))]
         return Document((*title, (f"  {self._progress()}", Role.MUTED)), tuple(paragraphs))
 
     def _advise(self, state: ScreenState) -> WayOn | None:

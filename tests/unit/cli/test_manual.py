@@ -23,6 +23,7 @@ from etcdtui.lab.__main__ import _parser as lab_parser
 from etcdtui.manual.pages import FOLDER, page, pages
 from etcdtui.model.backups.manifest import to_json
 from etcdtui.model.cluster.health import MemberState, judge
+from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.all_rules import find
 from etcdtui.openshift.paths import Layout
 from etcdtui.stores import factory
@@ -93,6 +94,11 @@ def test_links_hold(file: Path) -> None:
 def test_help_prints_a_page_as_it_stands(shown: object, capsys: pytest.CaptureFixture[str]) -> None:
     assert cli.main(["help", shown.topic]) == 0  # type: ignore[attr-defined]
     assert capsys.readouterr().out == shown.text  # type: ignore[attr-defined]
+
+
+@pytest.mark.parametrize("name", [*Alert, "etcdGRPCRequestsSlow"])
+def test_help_leads_from_an_alert_to_its_page(name: str) -> None:
+    assert {page(word).topic for word in (name, name.upper(), name.removeprefix("etcd"))} == {"alerts"}
 
 
 def test_help_lists_all_pages(capsys: pytest.CaptureFixture[str]) -> None:

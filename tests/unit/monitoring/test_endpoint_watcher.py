@@ -80,7 +80,7 @@ def test_a_jump_of_our_clock_does_not_change_the_window_of_metrics() -> None:
         now[0] = clock
         owing = Owing()
         owing.answer(b"etcd_server_leader_changes_seen_total 1\n")
-        watcher._ask_metrics(GatewayPipe(cast("Runner", owing), ["openssl"], URL))
+        watcher._metrics.ask(GatewayPipe(cast("Runner", owing), ["openssl"], URL), 1.0)
     (endpoint,) = state.view().endpoints
     assert endpoint.metrics.value is not None
     assert endpoint.metrics.value.window is not None and 0 < endpoint.metrics.value.window < 60

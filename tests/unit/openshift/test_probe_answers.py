@@ -209,9 +209,9 @@ def zap(seconds: int, message: str) -> str:
 
 def test_only_the_last_words_of_a_process_count() -> None:
     old, new = zap(1, "walpb: crc mismatch"), zap(50, "slow fdatasync")
-    assert [s.name for s in recognise([old, new], running=False)] == ["slow-disk"]
+    assert [s.name for s in recognise([old, new], running=False)] == ["slow-flush"]
     assert [s.name for s in recognise([zap(45, "walpb: crc mismatch"), new], running=False)] == [
-        "wal", "slow-disk",
+        "wal", "slow-flush",
     ]  # fmt: skip
     moment = recognise([new], running=False)[0].at
     assert moment is not None

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 
 from etcdtui.etcd.log_signatures import recognise
 from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.latency import LatencySeries
 from etcdtui.model.cluster.platform import Certificate, DiskSpace, NodeFacts, TimeSource
 from etcdtui.model.cluster.probe import (
     ContainerSeen,
@@ -40,14 +41,14 @@ from etcdtui.model.diagnosis.report import (
     settled,
 )
 from etcdtui.model.findings.all_rules import find
-from etcdtui.model.members import DiskMetrics, MemberList
+from etcdtui.model.members import MemberList
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from etcdtui.procedures.backup.choose_host import member_on
 from etcdtui.procedures.restore.survey_data import member_of
 from etcdtui.ui.members.diagnosis_text import verdict
 from etcdtui.way_on import WayKind
-from tests.views import NAMES, NOW, api, endpoint, gone, healthy, host, leaderless, member, status
+from tests.views import NAMES, NOW, api, endpoint, flushing, gone, healthy, host, leaderless, member, status
 
 GIB = 1024**3
 M3 = "masternode3"
@@ -405,9 +406,29 @@ def test_a_full_disk_is_named_though_etcd_answers() -> None:
 
 
 def test_a_slow_disk() -> None:
-    slow = endpoint(3, metrics=Reading(DiskMetrics(0.812, 0.9, 0.002, 1, 8 << 30, 10.0), NOW - 5))
+    slow = flushing(3, 0.812)
     seen = look(view_of(slow), probe(tries(), own(RUNNING)))
     assert seen.cause is Cause.SLOW_DISK and "slow disk" in seen.sentence and "812" in seen.sentence
+
+
+def test_slow_flushes_of_a_process_that_is_late_without_its_disk_do_not_blame_the_disk() -> None:
+    late = LatencySeries((0.2,) * 6)
+    seen = look(view_of(flushing(3, 0.812, serializable=late, diskless=late)), probe(tries(), own(RUNNING)))
+    assert (seen.cause, seen.sure, outcome(seen, "Disk")) == (Cause.SLOW, Sure.LIKELY, Outcome.OK)
+
+
+def test_some_slow_flushes_among_quick_ones_leave_the_cause_open() -> None:
+    seen = look(view_of(flushing(3, 0.812, median=0.002)), probe(tries(), own(RUNNING)))
+    assert (seen.cause, seen.sure) == (Cause.SLOW, Sure.UNSURE)
+
+
+@pytest.mark.parametrize(("stalls", "cause"), [(1, Cause.CUT_OFF), (5, Cause.SLOW_DISK)])
+def test_member_without_quorum_is_not_cut_off_if_its_log_repeats_slow_flushes(
+    stalls: int, cause: Cause
+) -> None:
+    logged = recognise(['{"level":"warn","msg":"slow fdatasync","took":"1.2s"}'] * stalls, running=True)
+    late = endpoint(3, reads=Reading(problem=Problem(Fault.NO_QUORUM_READ, "late")))
+    assert look(view_of(late), probe(tries(), replace(own(RUNNING), signatures=logged))).cause is cause
 
 
 @pytest.mark.parametrize(

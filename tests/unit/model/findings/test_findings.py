@@ -26,7 +26,7 @@ from etcdtui.model.findings.all_rules import find, merge_effects
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.findings.headline import headline
-from etcdtui.model.members import DiskMetrics, MemberList
+from etcdtui.model.members import DiskMetrics, MemberList, Timing
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from tests.views import (
@@ -35,6 +35,7 @@ from tests.views import (
     api,
     backup_files,
     endpoint,
+    flushing,
     gone,
     healthy,
     host,
@@ -176,8 +177,7 @@ def test_a_slow_member_is_told_from_a_slow_quorum() -> None:
     ("fsync", "severity"), [(0.009, None), (0.011, Severity.ADVICE), (0.812, Severity.WARNING)]
 )
 def test_fsync_is_judged_on_two_scales(fsync: float, severity: Severity | None) -> None:
-    metrics = Reading(DiskMetrics(fsync_p99=fsync, window=10.0), NOW)
-    view = with_endpoints(endpoint(1, metrics=metrics), endpoint(2), endpoint(3))
+    view = with_endpoints(flushing(1, fsync), endpoint(2), endpoint(3))
     findings = [f for f in found(view) if "WAL fsync" in f.sentence]
     assert [f.severity for f in findings] == ([severity] if severity else [])
     word = "WARNING" if severity is Severity.WARNING else "HEALTHY"
@@ -185,17 +185,15 @@ def test_fsync_is_judged_on_two_scales(fsync: float, severity: Severity | None) 
 
 
 def test_a_slow_disk_is_one_finding_whatever_else_is_slow_for_it() -> None:
-    metrics = Reading(DiskMetrics(0.812, 0.04, window=10.0), NOW)
     slow = LatencySeries((0.4,) * 6)
-    view = with_endpoints(endpoint(1), endpoint(2), endpoint(3, metrics=metrics, serializable=slow))
+    view = with_endpoints(endpoint(1), endpoint(2), flushing(3, 0.812, serializable=slow))
     told = [f for f in found(view) if "slow" in f.sentence or "p99" in f.sentence]
     assert [f.key for f in told] == ["slow-disk"]
     assert "backend commit p99 40.0 ms" in told[0].evidence and "400 ms" in told[0].evidence
 
 
 def test_slow_disks_of_several_members_are_one_finding() -> None:
-    slow, slower = (Reading(DiskMetrics(p99, 0.04, window=10.0), NOW) for p99 in (0.6, 0.812))
-    view = with_endpoints(endpoint(1, metrics=slow), endpoint(2, metrics=slower), endpoint(3, metrics=slow))
+    view = with_endpoints(flushing(1, 0.6), flushing(2, 0.812), flushing(3, 0.6))
     (told,) = [f for f in found(view) if f.severity is Severity.WARNING]
     assert told.sentence == "Slow disks (up to 812 ms): masternode1, masternode2 and masternode3."
     assert told.member_id == 0xA2 and told.next_step.startswith("enter: diagnose masternode2, the slowest")
@@ -203,9 +201,8 @@ def test_slow_disks_of_several_members_are_one_finding() -> None:
 
 
 def test_a_slow_member_is_no_effect_of_anothers_slow_disk() -> None:
-    metrics = Reading(DiskMetrics(0.812, 0.04, window=10.0), NOW)
     late = endpoint(2, serializable=LatencySeries((0.4,) * 6))
-    keys = [f.key for f in found(with_endpoints(endpoint(1), late, endpoint(3, metrics=metrics)))]
+    keys = [f.key for f in found(with_endpoints(endpoint(1), late, flushing(3, 0.812)))]
     assert {"slow-a2", "slow-disk"} <= set(keys)
 
 
@@ -216,7 +213,7 @@ def test_what_only_the_operator_reports_is_not_called_healthy() -> None:
 
 
 def test_what_a_silent_member_measured_before_is_of_no_use() -> None:
-    slow = Reading(DiskMetrics(fsync_p99=0.8, commit_p99=0.8, peer_rtt_p99=3.2, window=10.0), NOW - 300)
+    slow = replace(flushing(1, 0.8).metrics, at=NOW - 300)
     findings = found(with_endpoints(endpoint(1, metrics=slow), endpoint(2), endpoint(3)))
     assert not [f.key for f in findings if f.key.startswith(("fsync", "commit", "rtt", "slow-disk"))]
 
@@ -454,7 +451,7 @@ def test_rollout_is_a_finding_only_for_the_control_plane(name: str, count: int) 
 
 @pytest.mark.parametrize(("commit", "code"), [(0.3, Code.DISK_LATENCY), (0.6, Code.DISK_SLOW)])
 def test_slow_commit_is_a_warning_from_the_limit_of_the_alert(commit: float, code: Code) -> None:
-    metrics = Reading(DiskMetrics(0.004, commit, 0.002, 1, 8 * 1024 * MIB, 10.0), NOW)
+    metrics = Reading(DiskMetrics(0.004, commit, window=10.0, commit=Timing(40, 0.01, commit)), NOW)
     view = with_endpoints(endpoint(1, metrics=metrics), endpoint(2), endpoint(3))
     assert codes(view, Code.DISK_LATENCY, Code.DISK_SLOW) == [code]
 
@@ -578,7 +575,7 @@ def troubled() -> list[ClusterView]:
     )
     told = api(nodes=nodes, pods=pods, operators=operators, guard_off=True, pending_csrs=2)
     large = status(2, db_size=7 * 1024 * MIB, db_in_use=1024 * MIB, raft_applied=1)
-    slow = DiskMetrics(0.812, 0.4, 0.3, 1, 8 * 1024 * MIB, 10.0)
+    slow = DiskMetrics(0.812, 0.4, 0.3, 1, 8 * 1024 * MIB, 10.0, fsync=Timing(40, 0.01, 0.812))
     return [
         healthy(),
         replace(with_endpoints(endpoint(1), endpoint(2), gone(3)), api=told),

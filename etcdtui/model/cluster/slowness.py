@@ -1,0 +1,61 @@
+"""What a member's metrics say about its speed, and whether they tell its disk from its CPU. Pure."""
+
+from __future__ import annotations
+
+from etcdtui.model.cluster.latency import COMMIT_ALERT, FSYNC_ALERT, percentile
+from etcdtui.model.cluster.member_state import SLOW_READ, MemberHealth
+from etcdtui.model.cluster.view import FRESH_METRICS, ClusterView
+from etcdtui.model.members import DiskMetrics
+
+SLOW_FLUSH = 0.1  # seconds, median: a heartbeat of the leader, and ten times what etcd advises as p99
+FLUSHES = 6  # samples that a median needs
+PROMPT = 0.05  # seconds, median: a process that answers within them has CPU
+READS_ALERT, WRITES_ALERT = 3.0, 5.0  # seconds, p99; limits of OpenShift's alerts
+ENOUGH = 4.0  # seconds of a window that confirm or clear a suspicion
+
+
+def get_metrics(view: ClusterView, row: MemberHealth) -> DiskMetrics | None:
+    """Its metrics of the last seconds. Values since the process start say nothing about the present."""
+    metrics = row.endpoint.metrics.current(view.now, FRESH_METRICS) if row.endpoint and row.current else None
+    return metrics if metrics is not None and metrics.window is not None else None
+
+
+def has_slow_flushes(metrics: DiskMetrics) -> bool:
+    """Whether most flushes are slow, or several are beyond the limits of the alerts."""
+    return _is_always_slow(metrics) or metrics.fsync.tail > FSYNC_ALERT or metrics.commit.tail > COMMIT_ALERT
+
+
+def has_slow_disk(row: MemberHealth, metrics: DiskMetrics) -> bool:
+    """Whether the disk is to blame. A process that waits for a CPU also measures slow flushes, but only some,
+    and it is late with everything else too."""
+    answer = time_without_disk(row)
+    return _is_always_slow(metrics) and answer is not None and answer < PROMPT
+
+
+def is_starved(row: MemberHealth) -> bool:
+    """Whether the process is late even where it needs no disk."""
+    return (time_without_disk(row) or 0.0) > SLOW_READ
+
+
+def time_without_disk(row: MemberHealth) -> float | None:
+    """Median time of its last answers that need neither the disk nor a lock; None with fewer than three."""
+    samples = [one for one in row.endpoint.diskless.samples[-15:] if one is not None] if row.endpoint else []
+    return percentile(samples, 0.5) if len(samples) >= 3 else None
+
+
+def is_suspect(metrics: DiskMetrics) -> bool:
+    """Whether more samples might give a finding."""
+    return (
+        metrics.fsync.median > SLOW_FLUSH
+        or (metrics.fsync_p99 or 0.0) > FSYNC_ALERT
+        or (metrics.commit_p99 or 0.0) > COMMIT_ALERT
+        or metrics.reads.tail > READS_ALERT
+        or metrics.writes.tail > WRITES_ALERT
+        or metrics.failed_proposals + sum(one.failed for one in metrics.calls) >= 10
+    )
+
+
+def _is_always_slow(metrics: DiskMetrics) -> bool:
+    # Few flushes that take seconds fill a window as well as many.
+    enough = metrics.fsync.count >= FLUSHES or metrics.fsync.tail > FSYNC_ALERT
+    return enough and metrics.fsync.median > SLOW_FLUSH

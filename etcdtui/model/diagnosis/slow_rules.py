@@ -1,0 +1,80 @@
+"""Rules for a member that runs, but is slow: its disk, its process, or either. Pure."""
+
+from __future__ import annotations
+
+from etcdtui.model.cluster.member_state import DENYING, MemberState
+from etcdtui.model.cluster.slowness import (
+    get_metrics,
+    has_slow_disk,
+    has_slow_flushes,
+    is_starved,
+    time_without_disk,
+)
+from etcdtui.model.diagnosis.causes import Cause, Diagnosis, Sure
+from etcdtui.model.diagnosis.evidence import Evidence
+from etcdtui.text import milliseconds
+
+STALLS = 3  # flushes of over a second in its log; a process that was paused once logs one
+_EITHER = "Check its disk and its CPU. Do not remove the member"
+
+
+def diagnose_stalling_disk(e: Evidence) -> Diagnosis | None:
+    """Flushes that outlast the timeouts make a member look cut off or hung."""
+    if e.row.state not in (*DENYING, MemberState.SILENT) or _is_stopped(e):
+        return None
+    if e.row.state in DENYING and not e.health.quorum.present and any(not r.runs for r in e.health.members):
+        return None  # the missing members explain more
+    return _blame_disk(e)
+
+
+def diagnose_slowness(e: Evidence) -> Diagnosis | None:
+    if found := _blame_disk(e):
+        return found
+    metrics = get_metrics(e.view, e.row)
+    flushes, because = metrics is not None and has_slow_flushes(metrics), _list_measures(e)
+    if _is_stopped(e):
+        because = ("its process was seen stopped (state T), although it answers", *because)
+        return Diagnosis(Cause.SLOW, f"etcd on {e.name} pauses again and again", because)
+    if not e.answering_late and not flushes:
+        return None
+    if is_starved(e.row):
+        return Diagnosis(
+            Cause.SLOW, f"etcd on {e.name} is slow even without its disk: CPU or memory", because
+        )
+    what = f"{e.name} is slow: its disk, too little CPU, or large requests"
+    return Diagnosis(Cause.SLOW, what, because, Sure.UNSURE, _EITHER)
+
+
+def _blame_disk(e: Evidence) -> Diagnosis | None:
+    metrics, words = get_metrics(e.view, e.row), e.said("slow-flush")
+    measured = metrics is not None and has_slow_disk(e.row, metrics)
+    # The log looks back half a minute: it does not overrule flushes that are quick by now.
+    quick = metrics is not None and metrics.fsync.count > STALLS and not has_slow_flushes(metrics)
+    logged = words is not None and words.count >= STALLS and e.running
+    logged = logged and not quick and not is_starved(e.row) and not _is_stopped(e)
+    if not measured and not logged:
+        return None
+    because, fact = _list_measures(e), "flushes take over a second"
+    if metrics is not None and measured:
+        fact = f"fsync p99 {milliseconds(metrics.fsync_p99)} ms"
+    if words is not None and logged:
+        because = (f"its log, {words.count} times: {words.line}", *because)
+    sure = Sure.CERTAIN if measured and logged else Sure.LIKELY
+    return Diagnosis(Cause.SLOW_DISK, f"slow disk on {e.name}: {fact}", because, sure)
+
+
+def _list_measures(e: Evidence) -> tuple[str, ...]:
+    metrics, bare = get_metrics(e.view, e.row), time_without_disk(e.row)
+    found = []
+    if e.answering_late and e.row.endpoint is not None:
+        found.append(f"a local read takes {milliseconds(e.row.endpoint.serializable.percentile(0.5))} ms")
+    if metrics is not None and metrics.fsync.count:
+        median, p99 = milliseconds(metrics.fsync.median), milliseconds(metrics.fsync_p99)
+        found.append(f"{metrics.fsync.count} flushes: median {median} ms, p99 {p99} ms")
+    if bare is not None:
+        found.append(f"an answer that needs no disk takes {milliseconds(bare)} ms")
+    return tuple(found)
+
+
+def _is_stopped(e: Evidence) -> bool:
+    return e.running and e.container is not None and e.container.process == "T"

@@ -1,0 +1,150 @@
+"""Findings for OpenShift's alerts: each needs enough samples, and yields to its cause."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from etcdtui.model.cluster.health import Level, judge
+from etcdtui.model.cluster.latency import LatencySeries
+from etcdtui.model.cluster.member_state import is_slow
+from etcdtui.model.cluster.view import ClusterView, EndpointView
+from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.findings.alerts import Alert
+from etcdtui.model.findings.all_rules import find
+from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.finding import Finding
+from etcdtui.model.findings.headline import headline
+from etcdtui.model.members import DiskMetrics, MethodCalls, PeerRoundTrip, Timing
+from etcdtui.model.readings import Reading
+from etcdtui.monitoring.readiness import is_measured
+from tests.views import MIB, NOW, endpoint, flushing, gone, leaderless, status, with_endpoints
+
+LATE = LatencySeries((0.2,) * 6)
+SLOW_PEER = (PeerRoundTrip(0xA3, 0.4, Timing(10, 0.3, 0.4)),)
+
+
+def measure(number: int, window: float | None = 30.0, **figures: Any) -> EndpointView:
+    return endpoint(number, metrics=Reading(DiskMetrics(window=window, **figures), NOW))
+
+
+def build_view(*first: EndpointView) -> ClusterView:
+    return with_endpoints(*first, *(endpoint(number) for number in range(len(first) + 1, 4)))
+
+
+def list_alerts(*first: EndpointView) -> list[Finding]:
+    view = build_view(*first)
+    return [finding for finding in find(view, judge(view)) if finding.alert]
+
+
+def grow(*sizes: int) -> EndpointView:
+    """Sizes in MiB, ten minutes apart, up to now."""
+    history = tuple((NOW - 600.0 * ago, size * MIB) for ago, size in enumerate(reversed(sizes)))[::-1]
+    now = status(1, db_size=sizes[-1] * MIB, db_in_use=sizes[-1] * MIB)
+    return endpoint(1, status=Reading(now, NOW), size_history=history[:-1])
+
+
+@pytest.mark.parametrize(
+    ("first", "alert"),
+    [
+        (gone(1), Alert.MEMBERS_DOWN),
+        (leaderless(1), Alert.NO_LEADER),
+        (flushing(1, 0.15), Alert.FSYNC),
+        (measure(1, commit_p99=0.9, commit=Timing(40, 0.01, 0.9)), Alert.COMMIT),
+        (measure(1, peers=SLOW_PEER), Alert.PEERS_SLOW),
+        (measure(1, reads=Timing(3000, 0.01, 4.0)), Alert.READS_SLOW),
+        (measure(1, writes=Timing(30, 6.0, 7.0)), Alert.WRITES_SLOW),
+        (measure(1, calls=(MethodCalls("Txn", 900, 100),)), Alert.REQUESTS_FAIL),
+        (measure(1, failed_proposals=200), Alert.PROPOSALS_FAIL),
+        (endpoint(1, status=Reading(status(1, db_size=7000 * MIB), NOW)), Alert.QUOTA),
+        (
+            endpoint(1, status=Reading(status(1, db_size=900 * MIB, db_in_use=200 * MIB), NOW)),
+            Alert.FRAGMENTATION,
+        ),
+        (grow(1000, 1400, 1800), Alert.GROWTH),
+    ],
+)
+def test_condition_of_an_alert_is_one_finding_of_two_lines(first: EndpointView, alert: Alert) -> None:
+    (finding,) = list_alerts(first)
+    assert finding.alert is alert
+    assert len(finding.sentence) <= 74 and len(finding.next_step) <= 72
+
+
+@pytest.mark.parametrize(
+    "first",
+    [
+        measure(1, fsync_p99=2.0, fsync=Timing(100, 0.004, 0.03)),
+        measure(1, fsync_p99=0.3, fsync=Timing(3, 0.2, 0.2)),
+        measure(1, None, fsync_p99=2.0, fsync=Timing(100, 1.0, 2.0)),
+        measure(1, peers=(PeerRoundTrip(0xA3, 3.0, Timing(2, 2.0, 0.0)),)),
+        measure(1, reads=Timing(60, 0.002, 7.0)),
+        measure(1, calls=(MethodCalls("Range", 70, 20),), failed_proposals=20),
+        grow(1000, 1000, 1800),
+        grow(1000, 1010, 1020),
+    ],
+)
+def test_single_stall_or_few_samples_are_no_finding(first: EndpointView) -> None:
+    assert list_alerts(first) == []
+
+
+def test_lost_quorum_names_the_alerts_of_its_effects() -> None:
+    quorum, *_ = list_alerts(leaderless(1), gone(2), gone(3))
+    assert quorum.alert is Alert.INSUFFICIENT_MEMBERS and Alert.NO_LEADER in quorum.evidence
+
+
+@pytest.mark.parametrize(
+    ("first", "code", "cause"),
+    [
+        (flushing(1, 0.15), Code.DISK_SLOW, Cause.SLOW_DISK),
+        (flushing(1, 0.8, median=0.002), Code.DISK_SLOW, None),
+        (flushing(1, 0.8, diskless=LatencySeries()), Code.DISK_SLOW, None),
+        (flushing(1, 0.8, diskless=LATE, serializable=LATE), Code.MEMBER_SLOW, None),
+    ],
+)
+def test_disk_is_blamed_only_if_the_process_is_prompt(
+    first: EndpointView, code: Code, cause: Cause | None
+) -> None:
+    assert [(finding.code, finding.cause) for finding in list_alerts(first)] == [(code, cause)]
+
+
+def test_round_trips_to_a_slow_member_are_its_effect() -> None:
+    assert list_alerts(measure(1, peers=SLOW_PEER), endpoint(2), endpoint(3, serializable=LATE)) == []
+
+
+def elect(number: int, changes: int, *history: tuple[float, int], age: float = 9e6) -> EndpointView:
+    return replace(measure(number, leader_changes=changes, started=int(NOW - age)), change_history=history)
+
+
+def test_six_leader_changes_since_an_earlier_run_are_a_warning_with_number_and_time() -> None:
+    view = build_view(*(elect(n, 46, (NOW - 400, 40), (NOW - 50, 40)) for n in (1, 2, 3)))
+    findings = find(view, judge(view))
+    (finding,) = (one for one in findings if one.alert is Alert.LEADER_CHANGES)
+    assert finding.sentence.startswith("6 ") and "50 s" in finding.sentence
+    assert headline(judge(view), findings)[1] is Level.DEGRADED
+
+
+@pytest.mark.parametrize(("changes", "age", "found"), [(7, 90, True), (6, 90, False), (46, 9e6, False)])
+def test_leader_changes_count_from_the_start_of_a_young_process(
+    changes: int, age: float, found: bool
+) -> None:
+    assert bool(list_alerts(*(elect(n, changes, age=age) for n in (1, 2, 3)))) is found
+
+
+def test_leader_changes_of_one_member_are_not_the_clusters() -> None:
+    assert list_alerts(elect(1, 20, age=90)) == []
+
+
+def test_member_stays_slow_until_three_reads_in_a_row_are_quick() -> None:
+    assert is_slow(LatencySeries((*LATE.samples, *LATE.samples, 0.001, 0.001, 0.2, 0.001)))
+    assert not is_slow(LatencySeries((*LATE.samples, *LATE.samples, 0.001, 0.001, 0.001)))
+
+
+@pytest.mark.parametrize(
+    ("window", "median", "done"), [(None, 0.002, False), (1, 0.002, True), (1, 0.2, False), (5, 0.2, True)]
+)
+def test_status_measures_longer_only_if_flushes_look_slow(
+    window: float | None, median: float, done: bool
+) -> None:
+    assert is_measured(build_view(measure(1, window, fsync=Timing(4, median, median)))) is done
