@@ -298,7 +298,7 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     silence.full_disk,
     silence.ended,
     silence.diagnose_defragmentation,
-    slow_rules.diagnose_stalling_disk,
+    slow_rules.diagnose_stalls,
     silence.frozen,
     _certificate,
     _tls,

@@ -18,10 +18,13 @@ STALLS = 3  # flushes of over a second in its log; a process that was paused onc
 _EITHER = "Check its disk and its CPU. Do not remove the member"
 
 
-def diagnose_stalling_disk(e: Evidence) -> Diagnosis | None:
-    """Flushes that outlast the timeouts make a member look cut off or hung."""
-    if e.row.state not in (*DENYING, MemberState.SILENT) or _is_stopped(e):
+def diagnose_stalls(e: Evidence) -> Diagnosis | None:
+    """Flushes or pauses that outlast the timeouts make a member look cut off, hung or suspended."""
+    if e.row.state not in (*DENYING, MemberState.SILENT):
         return None
+    if _is_stopped(e):
+        answered = e.row.endpoint is not None and (e.row.endpoint.status.at or 0.0) > e.probe.began
+        return diagnose_slowness(e) if answered and is_starved(e.row) else None
     if e.row.state in DENYING and not e.health.quorum.present and any(not r.runs for r in e.health.members):
         return None  # the missing members explain more
     return _blame_disk(e)

@@ -417,6 +417,16 @@ def test_slow_flushes_of_a_process_that_is_late_without_its_disk_do_not_blame_th
     assert (seen.cause, seen.sure, outcome(seen, "Disk")) == (Cause.SLOW, Sure.LIKELY, Outcome.OK)
 
 
+@pytest.mark.parametrize(("answered", "cause"), [(-1.0, Cause.FROZEN), (1.0, Cause.SLOW)])
+def test_stopped_process_is_not_suspended_if_it_answered_during_the_probe(
+    answered: float, cause: Cause
+) -> None:
+    seen = probe((), own(replace(RUNNING, process="T")))
+    silent = Reading(status(3), seen.began + answered).failed(Problem(Fault.SILENT, "late"), NOW)
+    late = endpoint(3, status=silent, diskless=LatencySeries((0.3,) * 6))
+    assert look(view_of(late), seen).cause is cause
+
+
 def test_some_slow_flushes_among_quick_ones_leave_the_cause_open() -> None:
     seen = look(view_of(flushing(3, 0.812, median=0.002)), probe(tries(), own(RUNNING)))
     assert (seen.cause, seen.sure) == (Cause.SLOW, Sure.UNSURE)
@@ -428,7 +438,7 @@ def test_member_without_quorum_is_not_cut_off_if_its_log_repeats_slow_flushes(
 ) -> None:
     logged = recognise(['{"level":"warn","msg":"slow fdatasync","took":"1.2s"}'] * stalls, running=True)
     late = endpoint(3, reads=Reading(problem=Problem(Fault.NO_QUORUM_READ, "late")))
-    assert look(view_of(late), probe(tries(), replace(own(RUNNING), signatures=logged))).cause is cause
+    assert look(view_of(late), probe(tries(), own(replace(RUNNING, signatures=logged)))).cause is cause
 
 
 @pytest.mark.parametrize(
