@@ -192,7 +192,8 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
             case _:
                 told = examined(seen, self._advise(state), read_only=self.app.cluster.read_only)
                 own = (one for one in state.findings if one.member_id == self.member_id)
-                paragraphs = [*self._trouble(), *told, *(line for one in own for line in name_alert(one))]
+                alerts = [line for one in own for line in name_alert(one)]
+                paragraphs = [*self._trouble(), *told, *([Paragraph(()), *alerts] if alerts else [])]
         return Document((*title, (f"  {self._progress()}", Role.MUTED)), tuple(paragraphs))
 
     def _advise(self, state: ScreenState) -> WayOn | None:
