@@ -53,7 +53,7 @@ class Talk:
         includes the metrics of all members."""
         for number, watcher in enumerate(self._watchers):
             watcher._next_members = 0.0 if members and number == 0 else math.inf
-            watcher._next_metrics = 0.0 if metrics else math.inf
+            watcher._metrics._next = 0.0 if metrics else math.inf
         for done in [self._pool.submit(watcher.round) for watcher in self._watchers]:
             done.result()
 
