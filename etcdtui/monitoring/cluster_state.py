@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationView
+from etcdtui.model.cluster.history import History
 from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.cluster.view import BACKUP_AGE, ClusterView, EndpointView, HostView
@@ -19,6 +20,7 @@ from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.model.members import MemberList
 from etcdtui.model.problems import Problem
 from etcdtui.model.readings import Reading
+from etcdtui.monitoring.figure_history import record
 
 WAYS = 10  # round trips to a host that are kept
 
@@ -50,6 +52,7 @@ class ClusterState:
         self._stored_openshift = ClusterVersion()
         self._places: dict[Location, LocationView] = {}
         self._probes: Mapping[int, Probe] = {}
+        self._history = History()
         self._speaking = ""
         self._voices = 0
         self._seen_from: tuple[str, ...] = ()
@@ -80,6 +83,7 @@ class ClusterState:
                 max_backup_age=self._constants.max_backup_age,
                 stored_openshift=self._stored_openshift,
                 probes=self._probes,
+                history=self._history,
             )
 
     def wait(self, settled: Callable[[ClusterView], bool], timeout: float) -> ClusterView:
@@ -143,7 +147,9 @@ class ClusterState:
     def endpoint(self, url: str, change: Callable[[EndpointView], EndpointView]) -> None:
         with self._lock:
             if url in self._endpoints:
-                self._endpoints[url] = change(self._endpoints[url])
+                before = self._endpoints[url]
+                after = self._endpoints[url] = change(before)
+                self._history = record(self._history, self._members.value, before, after, self.clock())
         self._tell()
 
     def set_endpoints(self, urls: Iterable[str]) -> tuple[set[str], set[str]]:

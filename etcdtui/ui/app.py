@@ -161,6 +161,7 @@ class EtcdTui(VerbActions):
 
     def look(self) -> ScreenState:
         view = self.cluster.view()
+        view = replace(view, history=view.history.add_events(self.control.started))
         health = judge(view)
         for name in self.marks.let_go(view):
             if self.control.running:

@@ -17,7 +17,15 @@ def _key(
     )
 
 
-NAMES = {"question_mark": "?", "slash": "/", "colon": ":", "at": "@", "escape": "esc"}
+NAMES = {
+    "question_mark": "?",
+    "slash": "/",
+    "colon": ":",
+    "at": "@",
+    "escape": "esc",
+    "left": "←",
+    "right": "→",
+}
 
 
 def _of_app(command: Command) -> Binding:
@@ -50,6 +58,13 @@ ADVISED = [replace(_of_app(one), show=False) for one in COMMANDS if one.key in {
 _COMPARE = ("c", "compare", "Compare", "Compare it with another backup or with the cluster")
 _FIND = ("o", "find", "Object", "Find an object in the backups")
 BACKUPS = [_key(*_COMPARE), _key(*_FIND)]  # hidden, because the footer has no room for them at 80 columns
+
+GRAPHS = [
+    _key("right", "turn(1)", "Next", "The next graphs", show=True, shown_as="→"),
+    _key("left", "turn(-1)", "Previous", "The previous graphs"),
+    _key("t", "span", "Time", "The last 2 minutes, 10 minutes or hour", show=True),
+    _key("enter", "explain", "Details", "The latencies as numbers, and what they mean"),
+]
 
 # Keys common to all lists and tables, for the help.
 LISTS = [

@@ -90,6 +90,7 @@ COMMANDS = (
     Command("latency", "go_to(2)", "How long reads take, and the disks", "2", aliases=("l",)),
     Command("backups", "go_to(3)", "The backups in all places", "3", aliases=("snapshots",)),
     Command("findings", "go_to(4)", "What is wrong, and the next step", "4", aliases=("f",)),
+    Command("graphs", "go_to(5)", "Latencies, requests and database size over time", "5"),
     Command("find", "find", "Find an object in the backups", takes="deployment prod/web"),
     Command("hashes", "hashes", "Do all members hold the same data?", aliases=("hashkv",)),
     Command("health", "health", "Run etcdctl endpoint health and show its output", "H", aliases=("h",)),

@@ -12,6 +12,7 @@ from etcdtui.lab.demo import Lab
 from tests.bench import (
     api_reach,
     both_ways,
+    graphs,
     growth,
     noticed,
     proof,
@@ -24,7 +25,7 @@ from tests.bench import (
 )
 from tests.bench.report import Result, load
 
-LAB = ("refresh", "start", "watched", "keys", "noticed")  # parts that need a running control plane
+LAB = ("refresh", "start", "watched", "graphs", "keys", "noticed")  # parts that need a running control plane
 PARTS = (*LAB, "api", "ways", "crowd", "transfer", "shelf", "proof", "growth")
 
 
@@ -58,6 +59,8 @@ def _measure(wanted: Sequence[str], options: argparse.Namespace) -> Iterator[Res
                     yield from start.measure(lab, folder, quick)
                 if "watched" in wanted:
                     yield from watched.measure(lab, folder, quick)
+                if "graphs" in wanted:
+                    yield from graphs.measure(lab, folder, quick)
                 if "keys" in wanted:
                     yield from steady.measure_keys(lab, folder, quick)
                 if "noticed" in wanted:

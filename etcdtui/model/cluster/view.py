@@ -12,6 +12,7 @@ from etcdtui.model.backups.host_files import BackupSet, FoundFile, join, stamp_o
 from etcdtui.model.backups.listing import ARRIVING
 from etcdtui.model.backups.locations import Backup, BackupCopy, Location, LocationKind, LocationView
 from etcdtui.model.backups.time_taken import HostClock
+from etcdtui.model.cluster.history import History
 from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.platform import ApiFacts, HostFacts
@@ -105,6 +106,7 @@ class ClusterView:
     max_backup_age: float = BACKUP_AGE
     stored_openshift: ClusterVersion = field(default_factory=ClusterVersion)
     probes: Mapping[int, Probe] = field(default_factory=dict, hash=False)  # of unhealthy members, by ID
+    history: History = field(default_factory=History, hash=False, repr=False)
 
     @property
     def openshift(self) -> ClusterVersion:

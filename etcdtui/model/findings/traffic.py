@@ -9,6 +9,7 @@ from collections.abc import Iterator
 
 from etcdtui import text
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
+from etcdtui.model.cluster.latency import RTT_ALERT
 from etcdtui.model.cluster.slowness import READS_ALERT, WRITES_ALERT, get_metrics
 from etcdtui.model.cluster.view import FRESH_METRICS, ClusterView
 from etcdtui.model.findings.alerts import Alert
@@ -19,7 +20,7 @@ from etcdtui.model.members import DiskMetrics, Timing
 ELECTIONS = "elections"  # key of the finding
 # Limits of OpenShift's alerts. Those wait for minutes; here a number of samples rules out a single stall.
 CHANGES_ALERT, CHANGES_WITHIN = 5, 600.0
-RTT_ALERT, PROBES = 0.15, 6
+PROBES = 6
 FAILED_SHARE, CALLS_PER_SECOND, PROPOSALS_PER_SECOND, FAILURES = 0.1, 2.0, 5.0, 50
 _CHECK = "Check disk and CPU of each member (enter on it), then the network."
 

@@ -1,5 +1,5 @@
-"""Incident report in Markdown: when findings appeared and ended, commands with their results, procedures, and
-the present state. Pure; secrets are removed."""
+"""Incident report in Markdown: when findings appeared and ended, commands with their results, procedures, the
+figures over time, and the present state. Pure; secrets are removed."""
 
 from __future__ import annotations
 
@@ -11,7 +11,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from etcdtui import __version__
+from etcdtui.model.cluster.figures import TITLES, describe_event, find_limits, format_value
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
+from etcdtui.model.cluster.history import Figure, find_peaks
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
 from etcdtui.model.findings.headline import headline
@@ -27,6 +29,8 @@ if TYPE_CHECKING:
 KEPT = 1000  # most events of findings that are kept
 BACK = 24 * 3600.0  # seconds; procedures active within them belong to an incident
 RUNS = 20  # most procedures in a report, the newest
+PERIODS = (10, 30, 60, 120)  # seconds in a row of figures: the first that gives at most ROWS
+ROWS = 30
 ROOM = 300  # longest cell or sentence, in characters
 
 
@@ -88,6 +92,7 @@ def markdown(incident: Incident, runs: Iterable[RunRecord]) -> str:
         "",
         *_state(incident),
         *_timeline(incident, recent),
+        *_figures(incident),
         *_procedures(recent, view.now),
         *_commands(incident.commands),
     ]
@@ -151,6 +156,33 @@ def _timeline(incident: Incident, runs: Sequence[RunRecord]) -> Iterator[str]:
     if not incident.happenings:
         yield "Nothing was found."
     yield ""
+
+
+def _figures(incident: Incident) -> Iterator[str]:
+    """What the graphs show, as tables."""
+    history, now = incident.view.history, incident.view.now
+    if (began := history.began) is None:
+        return
+    period = next((one for one in PERIODS if now - began <= one * ROWS), PERIODS[-1])
+    yield from ("## Figures", "", f"Each row has the highest values of {age(period)}.", "")
+    if history.events:
+        yield from (f"- {_clock(event.at)}  {_words(describe_event(event))}" for event in history.events)
+        yield ""
+    for figure in Figure:
+        columns = {
+            name: {at // period * period: value for at, value in find_peaks(series.points, period)}
+            for name, series in history.select(figure, began).items()
+        }
+        if not columns:
+            continue
+        limits = find_limits(figure, incident.health)
+        named = "".join(f"; {name} {format_value(figure, value)}" for name, value in limits)
+        yield from (f"### {TITLES[figure]}{named}", "")
+        yield from (f"| From | {' | '.join(map(_words, columns))} |", "|---" * (len(columns) + 1) + "|")
+        for at in sorted({at for column in columns.values() for at in column}):
+            cells = (format_value(figure, column.get(at)) for column in columns.values())
+            yield f"| {time.strftime('%H:%M:%S', time.localtime(at))} | {' | '.join(cells)} |"
+        yield ""
 
 
 def _procedures(runs: Sequence[RunRecord], now: float) -> Iterator[str]:

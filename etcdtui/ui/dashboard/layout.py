@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-MEMBERS, LATENCY, BACKUPS, FINDINGS = 1, 2, 3, 4
+MEMBERS, LATENCY, BACKUPS, FINDINGS, GRAPHS = 1, 2, 3, 4, 5
 SQUARE = 110  # columns from which the panes are arranged two by two
 TALL = 36  # lines from which all four panes fit one below another
+GRAPH = 15  # lines that graphs need on the first screen; they leave as many to the panes above
 LEAST = 5  # minimum lines of a useful pane
 
 
@@ -48,10 +49,13 @@ def arrange(
     The members are always visible, unless the user maximised another pane.
     """
     if grown:
-        return Arrangement(False, (grown,))
+        return Arrangement(False, (GRAPHS if grown == LATENCY else grown,))
     members, latency = max(members, 1) + 3, max(latency, 1) + 2  # border and header
     if width >= SQUARE:
         top = max(min(max(members, latency), max(height * 6 // 10, LEAST)), LEAST)
+        graphs = min((height - top) // 2, height - top - urgent - 2)
+        if graphs >= GRAPH:
+            return Arrangement(True, (1, 2, 3, 4, 5), ((MEMBERS, top), (GRAPHS, graphs)))
         return Arrangement(True, (1, 2, 3, 4), ((MEMBERS, top),))
     members = min(members, max(height - LEAST, LEAST))
     rest = height - members

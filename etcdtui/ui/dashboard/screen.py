@@ -1,4 +1,4 @@
-"""The dashboard screen: header, banner, four panes, and the running procedure."""
+"""The dashboard screen: header, banner, panes, and the running procedure."""
 
 from __future__ import annotations
 
@@ -21,6 +21,7 @@ from etcdtui.ui.dashboard.header import Banner, HeaderBar, beside_the_banner
 from etcdtui.ui.dashboard.latency import LatencyPane
 from etcdtui.ui.dashboard.layout import (
     FINDINGS,
+    GRAPHS,
     MEMBERS,
     Arrangement,
     arrange,
@@ -28,6 +29,7 @@ from etcdtui.ui.dashboard.layout import (
     pane_width,
 )
 from etcdtui.ui.dashboard.members import MembersPane
+from etcdtui.ui.graphs.pane import GraphsPane
 from etcdtui.ui.messages import ViewChanged
 from etcdtui.ui.rendering.styled_text import Line, wrap
 from etcdtui.ui.rendering.symbols import asked_through
@@ -55,7 +57,10 @@ class DashboardScreen(BaseScreen):
         self.filter_input = Input(
             id="filter", compact=True, placeholder="filter: enter keeps it, esc clears it"
         )
-        self.panes: dict[int, Widget] = {1: self.members, 2: self.latency, 3: self.backups, 4: self.findings}
+        self.graphs = GraphsPane()
+        self.panes: dict[int, Widget] = dict(
+            enumerate((self.members, self.latency, self.backups, self.findings, self.graphs), 1)
+        )
         self._box = Container(*self.panes.values(), id="panes")
         self._selected, self._grown = FINDINGS, 0
         self._arrangement: Arrangement | None = None
@@ -90,6 +95,7 @@ class DashboardScreen(BaseScreen):
             self.worst.set_builder(self._worst)
             self.latency.show(state.view, state.health)
             self._rearrange()
+            self.graphs.show(state)
             self._subtitles()
         if self._owed != bool(owed_anywhere(state.view)):
             self._owed = not self._owed
@@ -109,7 +115,7 @@ class DashboardScreen(BaseScreen):
     def on_descendant_focus(self) -> None:
         """What has the focus stays visible when there is less room."""
         number = self._focused_pane()
-        if number != MEMBERS:  # which are always visible
+        if number not in (MEMBERS, GRAPHS):  # always visible, or only with room for all
             self._selected = number
 
     def on_resize(self, event: events.Resize) -> None:
@@ -131,17 +137,21 @@ class DashboardScreen(BaseScreen):
         self.explain_key(event, taken)
 
     def action_pane(self, number: int) -> None:
-        self._grown = number if self._grown else 0
-        if number != 1:
+        """The graphs open at full size, and the next digit brings the other panes back."""
+        self._grown = number if number == GRAPHS or self._grown not in (0, GRAPHS) else 0
+        if number not in (MEMBERS, GRAPHS):
             self._selected = number
-        self._rearrange()
-        self.set_focus(self.panes[number])
+        self._go_to(number)
 
     def action_grow(self) -> None:
-        number = self._focused_pane()
+        number = self._grown or self._focused_pane()
         self._grown = 0 if self._grown else number
+        self._go_to(number)
+
+    def _go_to(self, number: int) -> None:
         self._rearrange()
-        self.set_focus(self.panes[number])
+        shown = self._arrangement.shown if self._arrangement else (number,)
+        self.set_focus(self.panes[number if number in shown else shown[0]])
 
     def action_filter(self) -> None:
         pane = self.panes[self._focused_pane()]
@@ -166,7 +176,7 @@ class DashboardScreen(BaseScreen):
 
     def action_copy(self) -> None:
         pane = self.panes[self._focused_pane()]
-        text = pane.text if isinstance(pane, LatencyPane) else ""
+        text = pane.text if isinstance(pane, LatencyPane | GraphsPane) else ""
         if isinstance(pane, Table | FindingsPane):
             text = pane.current_text()
         copy_text(self, text)
@@ -239,7 +249,7 @@ class DashboardScreen(BaseScreen):
             pane.display = number in new.shown
             pane.styles.height = "1fr" if new.square or new.height(number) is None else new.height(number)
         if new.square:
-            self._box.styles.grid_rows = f"{new.height(1)} 1fr"
+            self._box.styles.grid_rows = f"{new.height(MEMBERS)} 1fr {new.height(GRAPHS) or 0}"
         self.worst.set_builder(self._worst)
         if self.focused is None or not self.focused.display:
             self.set_focus(self.panes[new.shown[0]])

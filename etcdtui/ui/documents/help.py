@@ -70,6 +70,7 @@ def help_paragraphs(here: Rows = (), *, read_only: bool = False) -> list[Paragra
     section("In every list", keys.LISTS)
     section("In the list of members", told(keys.MEMBERS))
     section("In the list of backups, and in one of them", told(keys.BACKUP))
+    section("In the graphs", told(keys.GRAPHS))
     if not read_only:
         section("In a restore, page by page", told([*keys.RESTORE, *keys.RESTORE_BACKUP, *keys.RESTORE_HOST]))
     section("While a procedure is shown", told(keys.PROCEDURE))

@@ -9,6 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from etcdtui.errors import EtcdTuiError
+from etcdtui.model.cluster import history
 from etcdtui.procedures.engine.procedure import Event, Procedure, StepChanged, UserAnswer
 from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.ui.background import in_background
@@ -35,6 +36,7 @@ class Control:
         self.app, self.procedures, self.dashboard = app, app.procedures, dashboard
         self.run: ShownRun | None = None
         self._events: deque[tuple[ShownRun, Event]] = deque()  # filled from any thread
+        self.started: deque[history.Event] = deque(maxlen=history.MOST_EVENTS)  # for the graphs
         self._planning = False
         self._announced = False  # the notification about planning is visible
         self._unseen = False  # it ended while its screen was closed
@@ -124,6 +126,7 @@ class Control:
         if run is not self.run or run.started:
             return
         run.start()
+        self.started.append(history.Event(self.app.cluster.view().now, False, run.procedure.title))
 
         def started(handle: EngineHandle) -> None:
             run.handle = handle

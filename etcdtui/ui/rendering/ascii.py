@@ -13,7 +13,7 @@ _SIGNS = {
     "▁": "_", "▂": ".", "▃": "-", "▄": "=", "▅": "+", "▆": "*", "▇": "#", "█": "@", "‘": "'", "’": "'",
     "─": "-", "━": "-", "│": "|", "┃": "|", "╭": "+", "╮": "+", "╰": "+", "╯": "+", "┌": "+", "┐": "+",
     "└": "+", "┘": "+", "┏": "+", "┓": "+", "┗": "+", "┛": "+", "├": "+", "┤": "+", "▔": "-", "▎": "|",
-    "▊": "|", "▌": "|", "▐": "|", "▍": "|", "▏": "|", "▕": "|",
+    "▊": "|", "▌": "|", "▐": "|", "▍": "|", "▏": "|", "▕": "|", "┬": "+", "┴": "+", "┼": "+", "←": "<",
     "\u202f": " ", "\xa0": " ", "“": '"', "”": '"',
 }  # fmt: skip
 
@@ -31,10 +31,14 @@ def speaks_utf8(encoding: str | None) -> bool:
     return (encoding or "").lower().replace("-", "").replace("_", "") in {"utf8", "utf8mb4", "cp65001"}
 
 
+def needs_ascii() -> bool:
+    files = (sys.__stdout__, sys.__stderr__)
+    return sys.platform != "win32" and not all(file is None or speaks_utf8(file.encoding) for file in files)
+
+
 def driver_for_terminal() -> type[Driver] | None:
     """A driver that writes ASCII, if the terminal does not support UTF-8; else None for the default."""
-    files = (sys.__stdout__, sys.__stderr__)
-    if sys.platform == "win32" or all(file is None or speaks_utf8(file.encoding) for file in files):
+    if not needs_ascii():
         return None
     from textual.drivers.linux_driver import LinuxDriver
 

@@ -31,6 +31,9 @@ class Role(StrEnum):
     KEY = "key"
     BADGE = "badge"  # the cluster's name, in its colour
     NOTICE = "notice"  # READ-ONLY, PAUSED
+    FIRST_LINE = "first line"  # of a graph; their colours mean neither good nor bad
+    SECOND_LINE = "second line"
+    THIRD_LINE = "third line"
 
 
 Span = tuple[str, Role]
@@ -61,6 +64,7 @@ _BADGES = {
     "purple": "#8e5cc2",
     "grey": "#7d8794",
 }
+_LINES = {Role.FIRST_LINE: "#4a9eea", Role.SECOND_LINE: "#cf6fd8", Role.THIRD_LINE: "#2fb8a0"}
 _BOLD = frozenset({Role.STRONG, Role.BAD, Role.KEY})
 
 
@@ -81,6 +85,7 @@ def palette(variables: Mapping[str, str], *, badge: str = "", colour: bool = Tru
     styles = {role: Style(bold=role in _BOLD or None) for role in Role}
     for role, name in _VARIABLES.items():
         styles[role] += _foreground(variables.get(name, ""))
+    styles |= {role: _foreground(value) for role, value in _LINES.items()}
     front, back = _colour(variables.get("foreground", "")), _colour(variables.get("background", ""))
     if not colour or front is None or back is None or front.ansi is not None or back.ansi is not None:
         styles[Role.MUTED] = Style(dim=True) if colour else Style()

@@ -11,6 +11,7 @@ import pytest
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.history import FAILED, Event, Figure, History
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Severity
@@ -184,3 +185,14 @@ def test_what_became_mere_advice_is_no_trouble_until_now() -> None:
     timeline.take(NOW - 200, [])
     _, slow = chart(timeline.happenings, (), NOW - 600, NOW)
     assert 16 <= slow.count("━") <= 19, "half of the time"
+
+
+def test_report_has_the_peaks_of_figures_and_the_elections() -> None:
+    began, history = NOW // 10 * 10 - 20, History()
+    for after, name, value in ((0, "a|b", 0.002), (4, "a|b", 0.25), (10, "a|b", FAILED), (12, "c", 0.003)):
+        history = history.add(Figure.READ, name, began + after, value)
+    history = history.add_events([Event(began, True, "c")])
+    lines = markdown(incident(replace(healthy(), history=history)), []).splitlines()
+    first = lines.index(r"| From | a\|b | c |") + 2
+    assert [line.split(" | ", 1)[1] for line in lines[first : first + 2]] == ["250 | – |", "failed | 3 |"]
+    assert any(line.endswith("c elected") for line in lines)

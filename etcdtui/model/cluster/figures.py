@@ -1,0 +1,49 @@
+"""Names, units and limits of the figures, for the graphs and the incident report. Pure."""
+
+from __future__ import annotations
+
+from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.history import FAILED, Event, Figure
+from etcdtui.model.cluster.latency import COMMIT_ADVICE, COMMIT_ALERT, FSYNC_ADVICE, FSYNC_ALERT, RTT_ALERT
+from etcdtui.model.cluster.member_state import SLOW_READ
+from etcdtui.text import milliseconds, size
+
+Limit = tuple[str, float]
+
+TITLES = {
+    Figure.READ: "Linearizable read, ms",
+    Figure.FSYNC: "WAL fsync p99, ms",
+    Figure.COMMIT: "Commit p99, ms",
+    Figure.PEER: "Round trip from peers p99, ms",
+    Figure.REQUESTS: "Requests a second",
+    Figure.DATABASE: "Database size",
+}
+LATENCY_LIMITS: dict[Figure, tuple[Limit, ...]] = {
+    Figure.READ: (("slow", SLOW_READ),),
+    Figure.FSYNC: (("advised", FSYNC_ADVICE), ("alert", FSYNC_ALERT)),
+    Figure.COMMIT: (("advised", COMMIT_ADVICE), ("alert", COMMIT_ALERT)),
+    Figure.PEER: (("alert", RTT_ALERT),),
+}
+
+
+def find_limits(figure: Figure, health: ClusterHealth) -> tuple[Limit, ...]:
+    """Lowest first. Of different quotas the smallest counts: it stops the writes of all."""
+    quotas = [row.quota for row in health.members if row.quota]
+    if figure is Figure.DATABASE and quotas:
+        return (("quota", min(quotas)),)
+    return LATENCY_LIMITS.get(figure, ())
+
+
+def format_value(figure: Figure, value: float | None) -> str:
+    """In the unit of the figure's title."""
+    if value is None:
+        return "–"
+    if value == FAILED:
+        return "failed"
+    if figure in LATENCY_LIMITS:
+        return milliseconds(value).removesuffix(".0")
+    return size(value) if figure is Figure.DATABASE else f"{value:.1f}".removesuffix(".0")
+
+
+def describe_event(event: Event) -> str:
+    return f"{event.subject} elected" if event.election else event.subject

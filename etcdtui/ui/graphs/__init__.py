@@ -1,0 +1,1 @@
+"""Figures of the members over time, as graphs."""

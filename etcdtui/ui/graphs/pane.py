@@ -1,0 +1,81 @@
+"""Pane with the graphs."""
+
+from __future__ import annotations
+
+from typing import ClassVar
+
+from textual import events
+from textual.binding import BindingType
+from textual.geometry import Region
+from textual.strip import Strip
+from textual.widget import Widget
+
+from etcdtui.text import age
+from etcdtui.ui import bindings
+from etcdtui.ui.graphs.sheet import FIGURES, SPANS, Choice, choose_figures, choose_span, render
+from etcdtui.ui.messages import LatencyChosen
+from etcdtui.ui.rendering.ascii import needs_ascii
+from etcdtui.ui.rendering.styled_text import Line, as_text, palette_of, to_strip
+from etcdtui.ui.screen_state import ScreenState
+
+
+class GraphsPane(Widget, can_focus=True):
+    """Draws only while it is visible, and repaints only the lines that changed."""
+
+    ALLOW_SELECT = False
+    BINDINGS: ClassVar[list[BindingType]] = list(bindings.GRAPHS)
+
+    def __init__(self) -> None:
+        super().__init__(id="graphs", classes="pane")
+        self.display = False
+        self._state: ScreenState | None = None
+        self._figure = FIGURES[0]
+        self._span: float | None = None  # None: it grows with the history
+        self._lines: list[Line] = []
+
+    @property
+    def text(self) -> str:
+        return "\n".join(as_text(line).rstrip() for line in self._lines)
+
+    def show(self, state: ScreenState) -> None:
+        self._state = state
+        self._draw()
+
+    def on_resize(self, event: events.Resize) -> None:
+        self._draw()
+
+    def on_show(self) -> None:
+        self._draw()
+
+    def action_turn(self, pages: int) -> None:
+        shown = choose_figures(self._figure, *self.size)
+        self._figure = FIGURES[(FIGURES.index(shown[0]) + pages * len(shown)) % len(FIGURES)]
+        self._draw()
+
+    def action_span(self) -> None:
+        if self._state is not None:
+            self._span = SPANS[(SPANS.index(self._span or choose_span(self._state)) + 1) % len(SPANS)]
+            self._draw()
+
+    def action_explain(self) -> None:
+        self.post_message(LatencyChosen())
+
+    def _draw(self) -> None:
+        width, height = self.size
+        if self._state is None or not self.display or not width:
+            return
+        span = self._span or choose_span(self._state)
+        choice = Choice(self._figure, span, colour=not (self.app.no_color or needs_ascii()))
+        old, self._lines = self._lines, render(self._state, choice, width, height)
+        for row in range(height):
+            if old[row : row + 1] != self._lines[row : row + 1]:
+                self.refresh(Region(0, row, width, 1))
+        shown = choose_figures(self._figure, width, height)
+        pages = " ".join(f"({figure})" if figure in shown else figure for figure in FIGURES)
+        titles = f"5 Graphs (last {age(span)})", "" if shown == FIGURES else pages
+        if titles != (self.border_title, self.border_subtitle):  # setting them repaints everything
+            self.border_title, self.border_subtitle = titles
+
+    def render_line(self, y: int) -> Strip:
+        line = self._lines[y] if y < len(self._lines) else ()
+        return to_strip(line, self.size.width, palette_of(self), self.rich_style)

@@ -1,0 +1,125 @@
+"""The graphs: what they show, where they appear, and their keys."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import fakes
+import pytest
+from driving import driven
+from frames import assert_frame
+
+from etcdtui.model.cluster.figures import TITLES
+from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.history import FAILED, Event, Figure, History
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.ui.dashboard.layout import GRAPHS, arrange
+from etcdtui.ui.graphs.sheet import SPANS, Choice, render
+from etcdtui.ui.rendering.ascii import to_ascii
+from etcdtui.ui.rendering.styled_text import as_text
+from etcdtui.ui.screen_state import ScreenState
+
+USUAL = dict(zip(Figure, (0.002, 0.004, 0.007, 0.003, 40.0, 2.0**30), strict=True))
+
+
+def make_view() -> ClusterView:
+    """masternode3 gets slow, is silent from 40 to 20 seconds ago, and masternode2 is elected."""
+    view, history = fakes.healthy(), History()
+    for ago in range(100, -1, -2):
+        for number in (1, 2, 3):
+            for figure, usual in USUAL.items():
+                value = usual * number * (30 if number == 3 and ago < 60 and usual < 1 else 1)
+                if number == 3 and 20 <= ago <= 40 and figure is Figure.READ:
+                    value = FAILED
+                history = history.add(figure, f"masternode{number}", view.now - ago, value)
+    return replace(view, history=history.add_events([Event(view.now - 38, True, "masternode2")]))
+
+
+def draw(view: ClusterView, choice: Choice, width: int = 76, height: int = 19) -> list[str]:
+    return [as_text(line).rstrip() for line in render(ScreenState(view, judge(view)), choice, width, height)]
+
+
+@pytest.mark.parametrize("size", [(80, 24), (160, 50)])
+async def test_graphs_match_their_frames(size: tuple[int, int]) -> None:
+    async with driven(make_view(), size) as it:
+        if size == (160, 50):
+            assert_frame(it.app, "graphs-first-screen-160x50")
+        await it.press("5")
+        assert_frame(it.app, f"graphs-{size[0]}x{size[1]}")
+
+
+async def test_lines_are_digits_without_colour(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("NO_COLOR", "1")
+    async with driven(make_view()) as it:
+        await it.press("5")
+        assert all(sign * 5 in it.text for sign in "123×") and "?" not in to_ascii(
+            it.app.dashboard.graphs.text
+        )
+        assert_frame(it.app, "graphs-no-color-80x24")
+
+
+async def test_arrows_reach_every_figure_and_t_every_span() -> None:
+    async with driven(make_view()) as it:
+        await it.press("2", "f")
+        for title in TITLES.values():
+            assert title in it.text
+            await it.press("right")
+        await it.press("left")
+        assert TITLES[Figure.DATABASE] in it.text
+        for span in ("10 min", "1 h", "2 min"):
+            await it.press("t")
+            assert f"(last {span})" in it.text
+
+
+@pytest.mark.parametrize(
+    ("keys", "pane"), [("5 escape", "members"), ("5 3", "backups"), ("2 f f", "latency")]
+)
+async def test_leaving_the_graphs_brings_the_panes_back(keys: str, pane: str) -> None:
+    async with driven(make_view()) as it:
+        await it.press(*keys.split())
+        assert it.app.focused.id == pane and it.app.dashboard.members.display
+        assert not it.app.dashboard.graphs.display
+
+
+async def test_started_procedure_is_marked() -> None:
+    async with driven(make_view()) as it:
+        await it.press("b")
+        await it.until(lambda: it.screen_name == "ProcedureScreen")
+        assert len(it.app.look().view.history.events) == 1  # a plan alone is nothing
+        await it.press("enter")
+        assert it.app.look().view.history.events[-1] == Event(fakes.NOW, False, fakes.backup_plan().title)
+
+
+def test_one_peak_survives_in_an_hour_and_a_gap_stays_empty() -> None:
+    view, history = fakes.healthy(), History()
+    for ago in (*range(3000, 2000, -2), *range(1000, 0, -2)):
+        history = history.add(Figure.READ, "masternode1", view.now - ago, 1.0 if ago == 500 else 0.001)
+    lines = draw(replace(view, history=history), Choice(Figure.READ, SPANS[-1], colour=False))
+    top, bottom = (next(line[7:-1] for line in lines if line.startswith(f"{n:5}┤")) for n in (1000, 1))
+    assert top.strip() == "1" and " " * 15 in bottom.strip()
+
+
+def test_outdated_value_is_not_shown_as_the_last() -> None:
+    view = make_view()
+    lines = draw(replace(view, now=view.now + 60), Choice(Figure.FSYNC, SPANS[0], colour=True))
+    assert lines[1].endswith("1:–  2:–  3:–")
+    lines = draw(replace(fakes.one_down(), history=view.history), Choice(Figure.FSYNC, SPANS[0], colour=True))
+    assert lines[1].endswith("1:4  2:8  3:–")
+
+
+@pytest.mark.parametrize("size", [(1, 1), (20, 5), (36, 9), (76, 19), (116, 30), (300, 90)])
+@pytest.mark.parametrize("value", [0.0, 1e-9, 1e12, FAILED])
+def test_graphs_fit_any_size_with_any_value(size: tuple[int, int], value: float) -> None:
+    view, history = fakes.nasty(), History()
+    for figure in Figure:
+        told = 1.0 if value == FAILED and figure is not Figure.READ else value
+        history = history.add(figure, "former\x1b[31m", view.now, told)
+    for figure in (Figure.READ, Figure.REQUESTS, Figure.DATABASE):
+        lines = draw(replace(view, history=history), Choice(figure, SPANS[0], colour=True), *size)
+        assert "\x1b" not in "".join(lines)
+        assert size[0] < 30 or (len(lines) <= size[1] and max(map(len, lines)) <= size[0])
+
+
+def test_graphs_give_way_to_urgent_findings() -> None:
+    shown = [arrange(160, 48, members=3, latency=6, selected=4, urgent=lines).shown for lines in (4, 30)]
+    assert [GRAPHS in panes for panes in shown] == [True, False]
