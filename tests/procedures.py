@@ -13,6 +13,7 @@ from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.space import Space
 from etcdtui.monitoring import Cluster
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.engine import Engine, Intervals
@@ -136,6 +137,11 @@ class FakeWorld:
 
     def examine(self, member_id: int, hear: Callable[[Probe], None]) -> Probe:
         return Probe()
+
+    def measure_space(
+        self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool]
+    ) -> Space:
+        raise Unreachable("No snapshot is sent.")
 
     def sentence_of(self, step: str) -> str:
         return self.ended[step].reason if step in self.ended else ""

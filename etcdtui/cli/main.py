@@ -27,6 +27,7 @@ COMMANDS: Mapping[str, tuple[str, str]] = {
     "backups": ("backups", "the backups in every place"),
     "prune": ("backups", "remove old backups by your rules"),
     "verify": ("verify", "verify the files of a backup byte by byte"),
+    "space": ("space", "what fills the database, or a backup"),
     "maintenance": ("maintenance", "may this node go down now?"),
     "fetch": ("fetch", "bring a backup back from a store"),
     "rehearse": ("rehearse", "restore a backup into a throw-away etcd, and compare"),

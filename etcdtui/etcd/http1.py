@@ -97,6 +97,14 @@ class ResponseParser:
                 raise
         return done
 
+    def take_part(self) -> Response:
+        """Remove what has arrived of a successful response's body, so that it may have any length."""
+        if self._status != 200:
+            return Response(200)
+        part = Response(200, self._headers, bytes(self._body))
+        self._body.clear()
+        return part
+
     def end(self) -> list[Response]:
         """End of the connection: completes a response without a length, raises for a truncated one."""
         if self.failure is not None:

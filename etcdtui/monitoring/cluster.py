@@ -33,6 +33,7 @@ from etcdtui.stores.factory import open_backup_locations
 
 if TYPE_CHECKING:
     from etcdtui.model.cluster.probe import Probe
+    from etcdtui.model.space import Space
     from etcdtui.monitoring.live_keys import LiveKeys
     from etcdtui.remote.kubernetes.api import Api
 
@@ -192,6 +193,14 @@ class Cluster:
         from etcdtui.monitoring.live_keys import live_keys
 
         return live_keys(self._selector.chosen(), self.view(), cancelled)
+
+    def measure_space(
+        self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool]
+    ) -> Space:
+        """What fills the database. Blocks; raises as ``measure_live``."""
+        from etcdtui.monitoring.live_space import measure_live
+
+        return measure_live(self._selector.chosen(), self.view(), progress, cancelled)
 
     def unknown_host_keys(self) -> Sequence[HostKeyUnknown]:
         """Host keys that are in no known_hosts file."""

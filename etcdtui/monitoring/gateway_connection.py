@@ -30,7 +30,7 @@ def gateway_ports(url: str, named: int | None) -> tuple[int, ...]:
     return tuple(dict.fromkeys((client, other)))
 
 
-def open_pipe(query_host: QueryHost, url: str, port: int | None = None) -> GatewayPipe:
+def open_pipe(query_host: QueryHost, url: str, port: int | None = None, *, bulk: bool = False) -> GatewayPipe:
     """Open a connection to the etcd at ``url``, by default on its client port. Raises as ``stream``."""
     where, access = urlsplit(url), query_host.access
     address, number = where.hostname or "", port or client_port(url)
@@ -39,4 +39,6 @@ def open_pipe(query_host: QueryHost, url: str, port: int | None = None) -> Gatew
         argv = openssl_pipe(address, number, **files, sudo=query_host.sudo, openssl=access.openssl)
     else:
         argv = python_pipe(access.python, address, number, **files, sudo=query_host.sudo)
-    return GatewayPipe(query_host.runner, argv, url, start=START_IN_POD if is_exec(argv) else START)
+    return GatewayPipe(
+        query_host.runner, argv, url, start=START_IN_POD if is_exec(argv) else START, bulk=bulk
+    )

@@ -18,7 +18,7 @@ from etcdtui.monitoring.gateway_connection import client_port, open_pipe
 from etcdtui.monitoring.query_host import QueryHost
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
-PAGE = 2000  # keys: some 400 KB of JSON
+PAGE = 500  # keys, as in a list of oc: up to 3.6 etcd loads their values too, although none is sent
 PATIENCE = 15.0  # seconds for one page through the pipe; a busy disk may need them
 ETCDCTL = 30.0  # seconds for one page by etcdctl
 TRIES = 3  # connections opened for one page before giving up

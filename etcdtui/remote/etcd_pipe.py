@@ -50,6 +50,7 @@ class GatewayPipe:
         endpoint: str,
         *,
         start: float = START,
+        bulk: bool = False,
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         """Starts the command, which connects in the background. Raises as ``Runner.stream``."""
@@ -65,7 +66,7 @@ class GatewayPipe:
         self._lost = False  # closed while responses were outstanding
         self._why: EtcdTuiError | None = None  # the last error
         # During its handshake openssl does not notice the end of its input; ``tethered`` does.
-        self._stream: Stream = runner.stream(ending_with_stdin(self._argv), timeout=start)
+        self._stream: Stream = runner.stream(ending_with_stdin(self._argv), timeout=start, bulk=bulk)
 
     @property
     def warm(self) -> bool:
@@ -118,6 +119,14 @@ class GatewayPipe:
         if self._lost:
             raise self._gone()
 
+    def download(self, request: Request, patience: float) -> Iterator[Response]:
+        """One response of any length, in parts as it arrives; a refusal comes whole. Raises as ``ask``."""
+        answers = self.ask([request], patience)
+        while not self._ready:
+            self._read(patience)
+            yield self._parser.take_part()
+        yield from (answer.response for answer in answers)
+
     def close(self) -> None:
         """End the command on the host and drop outstanding responses. Safe twice, and from another thread."""
         self._lost = self._lost or self.outstanding > 0
@@ -130,32 +139,36 @@ class GatewayPipe:
         """Wait until at least one response is complete."""
         longest = self._clock() + max(patience, 1.0) * LONGEST
         while not self._ready:
-            self._check_open()
-            try:
-                data = self._stream.receive(patience)
-            except TimedOut as exc:
-                raise self._silent(patience) from exc
-            except EtcdTuiError as exc:
-                if self._closed:
-                    raise self._gone() from exc
-                self._why = exc
-                self.close()
-                raise
-            if self._closed:
-                raise self._gone()
-            arrived = self._clock()
-            try:
-                responses = self._parser.feed(data) if data else self._parser.end()
-            except UnexpectedOutput as exc:
-                # Standard error explains an end in the middle of a response, but not garbage.
-                raise self._failed(exc) if data else self._ended(exc) from exc
-            self._take(responses, arrived)
-            if not self._ready and not data:
-                raise self._ended()
-            if not self._ready and arrived > longest:
+            self._read(patience)
+            if not self._ready and self._clock() > longest:
                 self._why = TimedOut(f"{self._label} sends an answer that does not end.")
                 self.close()
                 raise self._why
+
+    def _read(self, patience: float) -> None:
+        """Parse the next bytes."""
+        self._check_open()
+        try:
+            data = self._stream.receive(patience)
+        except TimedOut as exc:
+            raise self._silent(patience) from exc
+        except EtcdTuiError as exc:
+            if self._closed:
+                raise self._gone() from exc
+            self._why = exc
+            self.close()
+            raise
+        if self._closed:
+            raise self._gone()
+        arrived = self._clock()
+        try:
+            responses = self._parser.feed(data) if data else self._parser.end()
+        except UnexpectedOutput as exc:
+            # Standard error explains an end in the middle of a response, but not garbage.
+            raise self._failed(exc) if data else self._ended(exc) from exc
+        self._take(responses, arrived)
+        if not self._ready and not data:
+            raise self._ended()
 
     def _take(self, responses: Sequence[Response], arrived: float) -> None:
         for response in responses:

@@ -92,6 +92,7 @@ COMMANDS = (
     Command("findings", "go_to(4)", "What is wrong, and the next step", "4", aliases=("f",)),
     Command("graphs", "go_to(5)", "Latencies, requests and database size over time", "5"),
     Command("find", "find", "Find an object in the backups", takes="deployment prod/web"),
+    Command("space", "space", "What fills the database, and what grew"),
     Command("hashes", "hashes", "Do all members hold the same data?", aliases=("hashkv",)),
     Command("health", "health", "Run etcdctl endpoint health and show its output", "H", aliases=("h",)),
     Command(

@@ -40,6 +40,11 @@ class MemberActions(BaseApp):
 
         self.open_once(HashesScreen)
 
+    def action_space(self) -> None:
+        from etcdtui.ui.space import SpaceScreen
+
+        self.open_once(SpaceScreen)
+
     def action_fix(self, words: str = "") -> None:
         if row := self._member(words):
             self.control.plan(partial(requests.repair, row.member.id))

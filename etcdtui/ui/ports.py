@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
     from etcdtui.model.cluster.key_hashes import Comparison
     from etcdtui.model.cluster.probe import Probe
+    from etcdtui.model.space import Space
     from etcdtui.monitoring.command_log import CommandRecord
     from etcdtui.procedures.backup.inspect import LiveKeys
     from etcdtui.procedures.journal.reader import RunRecord
@@ -29,8 +30,8 @@ FindFindings = Callable[[ClusterView, ClusterHealth], tuple[Finding, ...]]
 
 
 class ClusterPort(Protocol):
-    """One cluster. Only ``canonical_health``, ``examine``, ``trust``, ``close``
-    and iterating over keys may block."""
+    """One cluster. Only ``canonical_health``, ``examine``, ``trust``, ``close``,
+    ``measure_space`` and iterating over keys may block."""
 
     @property
     def name(self) -> str: ...
@@ -53,6 +54,11 @@ class ClusterPort(Protocol):
 
     def live_keys(self, cancelled: Callable[[], bool], /) -> LiveKeys:
         """Iterates over the keys of the running cluster, reading page by page. Raises Unreachable."""
+
+    def measure_space(
+        self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool], /
+    ) -> Space:
+        """What fills the database. Blocks."""
 
     def examine(self, member_id: int, hear: Callable[[Probe], None], /) -> Probe:
         """Probe a member from every host, within 5 s; ``hear`` receives partial results. Blocks."""

@@ -18,6 +18,7 @@ from tests.bench import (
     proof,
     refresh,
     shelf,
+    space,
     start,
     steady,
     transfer,
@@ -26,7 +27,7 @@ from tests.bench import (
 from tests.bench.report import Result, load
 
 LAB = ("refresh", "start", "watched", "graphs", "keys", "noticed")  # parts that need a running control plane
-PARTS = (*LAB, "api", "ways", "crowd", "transfer", "shelf", "proof", "growth")
+PARTS = (*LAB, "api", "ways", "crowd", "transfer", "shelf", "proof", "space", "growth")
 
 
 def main() -> int:
@@ -77,6 +78,8 @@ def _measure(wanted: Sequence[str], options: argparse.Namespace) -> Iterator[Res
             yield from shelf.measure(folder, quick)
         if "proof" in wanted:
             yield from proof.measure(options.keep or folder / "snapshots", quick)
+        if "space" in wanted:
+            yield from space.measure(options.keep or folder / "snapshots", quick)
         if "growth" in wanted:
             yield from growth.measure(folder, quick)
 

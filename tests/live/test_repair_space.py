@@ -18,6 +18,8 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.planning import PlanRequest
 from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
 from etcdtui.procedures.repair.member_plan import RepairRequest
+from etcdtui.procedures.repair.nospace_gain import DELETE
+from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
 from etcdtui.refusals import Refusal
@@ -97,6 +99,8 @@ def test_keys_that_fill_the_quota_are_deleted_and_the_second_repair_ends_the_ala
         assert not run_etcdctl("put", "one more", "x")
         lab.do("progressing")
         assert repair().code is Refusal.DATABASE_FULL
+        made = Operations(watch.cluster, tmp_path).plan(NospaceRequest(), watch.cluster.look_again(GIVE_UP))
+        assert made.warning and dict(made.summary)[DELETE].startswith("events")
         assert run_etcdctl("del", "--prefix", "/kubernetes.io/events/")
         watch.cluster.look_again(GIVE_UP)
         finished = repair()
@@ -134,6 +138,8 @@ def test_a_full_database_takes_writes_again(version: str, way: dict[str, str], t
         made = Operations(watch.cluster, tmp_path).plan(
             RepairRequest(seen.member("masternode1").member.id), seen.view
         )
+        space = watch.cluster.measure_space(lambda *_: None, lambda: False)
+        assert space.history > space.live and not made.warning
         run = Repairing(watch, made, Journal(tmp_path / "journal"))
         finished = run.run()
         assert finished.ending is Ending.DONE, finished.sentence

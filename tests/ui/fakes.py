@@ -25,6 +25,7 @@ from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView, Tran
 from etcdtui.model.members import DiskMetrics, EndpointStatus, Member, MemberList, Timing
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
+from etcdtui.model.space import Space
 from etcdtui.monitoring.command_log import CommandRecord
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.procedure import (
@@ -374,6 +375,7 @@ class FakeCluster:
     colour: str = "red"
     read_only: bool = False
     hang: threading.Event | None = None  # canonical_health and close block until it is set
+    space: Space | EtcdTuiError = field(default_factory=lambda: Space(0, 0, ()))
     health: tuple[str, str, str] | EtcdTuiError = (
         "masternode1",
         "source /etc/kubernetes/static-pod-resources/etcd-certs/configmaps/etcd-scripts/etcd-common-tools\n"
@@ -412,6 +414,14 @@ class FakeCluster:
         if isinstance(self.health, EtcdTuiError):
             raise self.health
         return self.health
+
+    def measure_space(
+        self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool]
+    ) -> Space:
+        self.calls.append("space")
+        if isinstance(self.space, EtcdTuiError):
+            raise self.space
+        return self.space
 
     def examine(self, member_id: int, hear: Callable[[Probe], None]) -> Probe:
         self.calls.append(f"examine {member_id:x}")

@@ -336,8 +336,11 @@ def _in_order(number: int, keys: list[bytes], low: bytes | None, high: bytes | N
         raise Damaged(f"Page {number} holds keys that do not belong there by the page above it.")
 
 
-def leaves(file: PagedFile, meta: Meta, root: int) -> array[int]:
-    """Leaf pages below a page in order, without reading them. Raises ``Damaged`` for a cycle."""
+def leaves(file: PagedFile, meta: Meta, root: int, lengths: array[int] | None = None) -> array[int]:
+    """Leaf pages below a page in order, without reading them. Raises ``Damaged`` for a cycle.
+
+    ``lengths`` receives the length in pages of each branch and leaf.
+    """
     seen = bytearray(min(meta.high_water, file.size // meta.page_size))
     numbers, waiting = array("Q"), [root]
     while waiting:
@@ -348,6 +351,8 @@ def leaves(file: PagedFile, meta: Meta, root: int) -> array[int]:
         header = file.header(number)
         if header.id != number or header.flags not in (BRANCH, LEAF):
             raise Damaged(f"Page {number} says it is page {header.id}, {header.kind}.")
+        if lengths is not None:
+            lengths.append(header.overflow + 1)
         if header.flags == LEAF:
             numbers.append(number)
             continue

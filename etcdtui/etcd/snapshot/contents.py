@@ -77,19 +77,34 @@ class Contents:
         valid, problems = metas(self._file)
         if not valid:
             raise Damaged(" ".join(problems))
-        meta = valid[0]
-        for number in leaves(self._file, meta, meta.root):
+        self._meta = valid[0]
+        value = next((value for name, value in self._list_buckets() if name == KEYS), None)
+        if value is None:
+            raise Damaged(f"{self._file.path.name} has no bucket of keys: it is no database of etcd.")
+        if root := bucket_header(value)[0]:
+            self._pages = leaves(self._file, self._meta, root)
+        else:
+            self._inline = inline_leaf(value)
+
+    def _list_buckets(self) -> Iterator[tuple[bytes, bytes]]:
+        for number in leaves(self._file, self._meta, self._meta.root):
             names = leaf(self._file, *self._file.page(number), number)
             for at, name in enumerate(names.keys):
-                if name == KEYS and names.flags[at] == 1 and names.whole:
-                    value = names.data[names.starts[at] + names.key_sizes[at] : names.ends[at]]
-                    root, _ = bucket_header(value)
-                    if root:
-                        self._pages = leaves(self._file, meta, root)
-                    else:
-                        self._inline = inline_leaf(value)
-                    return
-        raise Damaged(f"{self._file.path.name} has no bucket of keys: it is no database of etcd.")
+                if names.flags[at] == 1 and names.whole:
+                    yield name, names.data[names.starts[at] + names.key_sizes[at] : names.ends[at]]
+
+    def measure_pages(self) -> tuple[int, int]:
+        """Bytes of the database, and of its pages that are not free. etcd nests no buckets."""
+        lengths = array("Q", [2])  # the meta pages
+        for root in (self._meta.root, *(bucket_header(value)[0] for _, value in self._list_buckets())):
+            if root:
+                leaves(self._file, self._meta, root, lengths)
+        return self._meta.size, sum(lengths) * self._meta.page_size
+
+    def count_entries(self) -> int:
+        """Revisions of all keys."""
+        inline = len(self._inline.keys) if self._inline is not None else 0
+        return inline + sum(self._file.header(number).elements for number in self._pages)
 
     def _read(self, numbers: Sequence[int]) -> Iterator[Leaf]:
         """Parse pages of keys in order, plain ones together."""
@@ -114,7 +129,8 @@ class Contents:
             self._check()
             yield from self._read(self._pages[first : first + _BATCH])
 
-    def _backwards(self) -> Iterator[Leaf]:
+    def backwards(self) -> Iterator[Leaf]:
+        """The pages of keys, from the newest revisions to the oldest."""
         for end in range(len(self._pages), 0, -_BATCH):
             self._check()
             yield from reversed(list(self._read(self._pages[max(0, end - _BATCH) : end])))
@@ -127,9 +143,7 @@ class Contents:
 
     def _living(self) -> bytearray:
         if self._marks is None:
-            count = len(self._inline.keys) if self._inline is not None else 0
-            count += sum(self._file.header(number).elements for number in self._pages)
-            self._marks = live_marks(self._backwards, count, self._limit)
+            self._marks = live_marks(self.backwards, self.count_entries(), self._limit)
         return self._marks
 
     def live(self) -> Iterator[Entry]:
@@ -161,7 +175,7 @@ class Contents:
 
         The search starts at the newest revision, so it is fast for frequently changed keys.
         """
-        for page in self._backwards():
+        for page in self.backwards():
             keys = user_keys(page)
             if key in keys:
                 name = max(name for name, other in zip(page.keys, keys, strict=True) if other == key)

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from etcdtui.etcd import stderr_causes as causes
 from etcdtui.model.advice.defragmentation import NOSPACE, database_of
+from etcdtui.model.advice.space import MARGIN, get_quota
 from etcdtui.model.cluster.etcd_versions import deletes_over_quota
 from etcdtui.model.cluster.health import MemberHealth, judge
 from etcdtui.model.cluster.quorum import CheckResult
@@ -17,7 +18,6 @@ from etcdtui.refusals import Refusal
 from etcdtui.text import clean, grouped, listed, size
 
 ASK = 15.0  # seconds for one command
-MARGIN = 0.9  # of the quota; above this, the alarm would soon return
 QUIET = 3.0  # seconds without a freed page after which all members have finished a compaction
 
 
@@ -68,8 +68,9 @@ def below_quota(world: StepContext) -> CheckResult:
         how = "etcdctl del --prefix /kubernetes.io/events/ (before 3.5.7 etcd refuses oc delete)"
     return CheckResult(
         False,
-        f"Too little was freed: {full}. Delete what is needless, such as events: {how}. Then repair again "
-        "(F, or etcdtui fix): only a new compaction frees the deleted keys.",
+        f"Too little was freed: {full}. Delete what is needless, such as events: {how}. :space or etcdtui "
+        "space names what is largest. Then repair again (F, or etcdtui fix): only a new compaction frees the "
+        "deleted keys.",
         code=Refusal.DATABASE_FULL,
     )
 
@@ -81,7 +82,7 @@ def ask_if_tight(world: StepContext) -> Gate:
     return Gate(
         GateKind.CONFIRM,
         prompt="Disarm the alarm? Little room is left, and it may soon return.",
-        facts=(("Database", tight), ("Then", "delete what is needless, and :defrag")),
+        facts=(("Database", tight), ("Then", "delete what is needless (:space), and :defrag")),
         action="Disarm",
     )
 
@@ -91,13 +92,8 @@ def _list_fuller(rows: Sequence[MemberHealth], share: float) -> str:
     return ", ".join(
         f"{row.member.label} {size(database.file)} of {size(quota)}"
         for row in rows
-        if (database := database_of(row)) and (quota := _quota(row)) and database.file >= share * quota
+        if (database := database_of(row)) and (quota := get_quota(row)) and database.file >= share * quota
     )
-
-
-def _quota(row: MemberHealth) -> int | None:
-    metrics = row.endpoint.metrics.value if row.endpoint else None
-    return (row.status.quota if row.status else None) or (metrics.quota if metrics else None)
 
 
 @deferred

@@ -8,7 +8,7 @@ and can neither take the backup nor be locked.
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from typing import ClassVar
+from typing import TYPE_CHECKING, ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.etcd.commands import alarm_disarm, compact, get_at, put
@@ -39,13 +39,18 @@ from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.repair import defragment_steps as defragment
 from etcdtui.procedures.repair import nospace_checks as checks
 from etcdtui.procedures.repair.backup_first import backup_first
+from etcdtui.procedures.repair.nospace_gain import predict_gain
 from etcdtui.procedures.repair.refusals import refuse_everywhere
 from etcdtui.procedures.states import GateKind
 from etcdtui.refusals import Refusal
 from etcdtui.text import age, grouped, listed, size
 
+if TYPE_CHECKING:
+    from etcdtui.monitoring import Cluster
+
 KIND = "nospace"
 TEST_KEY = "etcdtui/test-write"
+TOO_LITTLE = "This frees too little. First delete what is not needed, then plan it again."
 NO_POD = "it needs SSH, because no debug pod can be made under this alarm"
 
 
@@ -65,6 +70,7 @@ class SpaceDecision:
     locks: bool = True  # False: SSH reaches no host
     turns: tuple[defragment.Turn, ...] = ()
     backup: BackupDecision | None = None  # offered first
+    gain: Labelled = ()  # as predicted, followed by what to delete if it is too little
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +83,7 @@ class NospaceRequest:
         return plan(context.view, context.cluster, procedure_id=context.new_id(KIND), now=context.now)
 
 
-def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str, now: float) -> Procedure:
+def plan(view: ClusterView, world: Cluster, *, procedure_id: str, now: float) -> Procedure:
     """Raises NotAllowed if the alarm is not raised, or a member is unhealthy."""
     refuse_everywhere(view, f"the alarm {NOSPACE} stays")
     health = judge(view)
@@ -106,6 +112,9 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str, now: flo
         decided = replace(decided, backup=_plan_backup(view, world, procedure_id, now).decided)
     except NotAllowed as exc:
         reasons += [f"No backup can be taken first: {exc.message}", _tell_last_backup(view)]
+    gain, not_measured = predict_gain(world, view)
+    decided = replace(decided, gain=gain)
+    reasons += [not_measured] if not_measured else []
     made = build(procedure_id, view.name, decided, tuple(reasons))
     if frozen := list_disturbances(view):  # no progress can be stored, so they wait for this repair
         return replace(made, summary=(*made.summary, ("Caution", frozen[0].sentence)))
@@ -167,6 +176,7 @@ def build(
     )
     largest = max((turn.file for turn in turns), default=0)
     summary = (
+        *decided.gain,
         ("Alarm", f"{NOSPACE}: nothing can be written"),
         ("Database", f"{size(largest)} on {listed([turn.name for turn in turns])}"),
         *(lacking or (("Backup", "taken first"),)),
@@ -183,6 +193,7 @@ def build(
         reasons,
         summary,
         lockless=not decided.locks,
+        warning=TOO_LITTLE if len(decided.gain) > 1 else "",
         changed=lambda _, history: defragment.tell_progress(turns, history),
     )
 
@@ -216,6 +227,7 @@ def _compact(
             GateKind.CONFIRM,
             prompt=f"Compact to revision {revision}?",
             facts=(
+                *decided.gain,
                 ("Keys", "keep their present values"),
                 ("Older values", "cannot be read any more"),
                 *lacking,

@@ -1,0 +1,113 @@
+"""The plan against NOSPACE says what it gains, and what to delete where that is too little."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+import pytest
+
+from etcdtui.errors import Cancelled
+from etcdtui.model.advice.space import advise_deletions
+from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.readings import Reading
+from etcdtui.model.space import Group, Space
+from etcdtui.procedures.repair.nospace_gain import DELETE, GAIN, LONGEST, START, predict_gain
+from etcdtui.procedures.repair.nospace_plan import NospaceRequest
+from tests.procedures import FakeWorld, plan_of
+from tests.views import MIB, NOW, endpoint, healthy, status
+
+REPORTS = Group(
+    "scanreports.audit.example.com", "blue", 9, 95 * MIB, 0, "/kubernetes.io/a.b/scanreports/blue/"
+)
+
+
+def make_full(version: str = "3.5.21") -> ClusterView:
+    told = {"db_size": 100 * MIB, "db_in_use": 98 * MIB, "quota": 100 * MIB, "version": version}
+    alarm = ("memberID:161 alarm:NOSPACE ",)
+    statuses = {n: Reading(replace(status(n), errors=alarm, **told), NOW - 0.5) for n in (1, 2, 3)}
+    return replace(healthy(), endpoints=tuple(endpoint(n, status=one) for n, one in statuses.items()))
+
+
+def fill(*groups: Group) -> Space:
+    return Space(100 * MIB, 98 * MIB, groups)
+
+
+class Measured(FakeWorld):
+    """Sends its snapshot in ``seconds``."""
+
+    def __init__(self, space: Space, seconds: int = 0) -> None:
+        super().__init__(make_full())
+        self.space, self.seconds, self.elapsed = space, seconds, 0
+
+    def measure_space(
+        self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool]
+    ) -> Space:
+        for second in range(self.seconds):
+            self.elapsed = second
+            progress("", self.elapsed, self.seconds)
+            if cancelled():
+                raise Cancelled("Stopped.")
+        return self.space
+
+
+def test_plan_names_what_to_delete_before_its_first_change() -> None:
+    made = plan_of(NospaceRequest(), Measured(fill(REPORTS)))
+    command = "oc delete scanreports.audit.example.com -n blue --all"
+    assert made.warning and made.summary[0][0] == GAIN
+    assert command in dict(made.summary).values()
+    assert command in dict(made.step("compact").gate.facts).values()
+    assert not any("scanreports" in word for step in made.steps for word in step.argv)
+
+
+def test_plan_names_nothing_to_delete_where_history_fills_it() -> None:
+    space = fill(replace(REPORTS, live=10 * MIB, history=88 * MIB))
+    made = plan_of(NospaceRequest(), Measured(space))
+    assert space.smallest == 10 * MIB and "90M" in dict(made.summary)[GAIN]
+    assert not made.warning and DELETE not in dict(made.summary)
+
+
+def test_plan_has_the_same_steps_when_measuring_fails() -> None:
+    failed = plan_of(NospaceRequest(), FakeWorld(make_full()))
+    measured = plan_of(NospaceRequest(), Measured(fill(REPORTS)))
+    assert [step.key for step in failed.steps] == [step.key for step in measured.steps]
+    assert "2.0M" in dict(failed.summary)[GAIN] and not failed.warning
+
+
+@pytest.mark.parametrize(
+    ("seconds", "most", "ends"), [(25, 25, True), (40, LONGEST, False), (600, START + 1, False)]
+)
+def test_measuring_is_given_up_when_it_cannot_end_in_time(seconds: int, most: float, ends: bool) -> None:
+    world = Measured(fill(REPORTS), seconds)
+    _, why_not = predict_gain(world, world.shown, lambda: world.elapsed)
+    assert world.elapsed <= most and ends == (not why_not)
+
+
+@pytest.mark.parametrize(
+    ("group", "version", "command"),
+    [
+        (REPORTS, "3.5.1", f"etcdctl del --prefix -- {REPORTS.prefix}"),
+        (replace(REPORTS, prefix=""), "3.5.1", ""),
+        (
+            replace(REPORTS, kind="secrets", namespace="openshift-etcd"),
+            "3.5.1",
+            "oc get secrets -n openshift-etcd",
+        ),
+        (replace(REPORTS, kind="nodes", namespace=""), "3.5.21", "oc get nodes"),
+        (replace(REPORTS, kind="events", namespace="default"), "3.5.21", "oc delete events -n default --all"),
+        (Group("x", "", 1, MIB, 0, "/a;b/", kubernetes=False), "3.5.21", "etcdctl del --prefix -- '/a;b/'"),
+        (Group("x", "", 1, MIB, 0, "/a\u200b/", kubernetes=False), "3.5.21", ""),
+    ],
+)
+def test_command_deletes_only_what_the_cluster_can_do_without(
+    group: Group, version: str, command: str
+) -> None:
+    (deletion,) = advise_deletions(fill(group), judge(make_full(version)).members)
+    assert deletion.command == command
+
+
+def test_groups_are_named_until_the_rest_fits() -> None:
+    groups = [replace(REPORTS, namespace=f"n{n}", live=(5 if n in (3, 7) else 1) * MIB) for n in range(90)]
+    named = advise_deletions(fill(*groups), judge(make_full()).members)
+    assert [one.group.namespace for one in named] == ["n3", "n7"]
