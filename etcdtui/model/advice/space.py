@@ -64,10 +64,11 @@ def _make_command(group: Group, *, by_oc: bool) -> str:
     where = ("-n", group.namespace) if group.namespace else ()
     vital = group.kind != "events" and (not group.namespace or group.namespace.startswith(_PLATFORM))
     if group.kubernetes and vital:
-        words = ("oc", "get", group.kind, *where)
+        command = shlex.join(("oc", "get", group.kind, *where))
     elif group.kubernetes and by_oc and group.namespace:
-        words = ("oc", "delete", group.kind, *where, "--all")
+        command = shlex.join(("oc", "delete", group.kind, *where, "--all"))
     else:
-        words = ("etcdctl", "del", "--prefix", "--", group.prefix) if group.prefix else ()
-    command = shlex.join(words)
+        # Always in quotes: copied from a wrapped line, a part of the prefix would delete more.
+        prefix = group.prefix.replace("'", "'\\''")
+        command = f"etcdctl del --prefix -- '{prefix}'" if prefix else ""
     return command if clean(command, 1000) == command else ""  # as shown, it would select other keys

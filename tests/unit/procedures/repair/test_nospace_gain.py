@@ -87,7 +87,7 @@ def test_measuring_is_given_up_when_it_cannot_end_in_time(seconds: int, most: fl
 @pytest.mark.parametrize(
     ("group", "version", "command"),
     [
-        (REPORTS, "3.5.1", f"etcdctl del --prefix -- {REPORTS.prefix}"),
+        (REPORTS, "3.5.1", f"etcdctl del --prefix -- '{REPORTS.prefix}'"),
         (replace(REPORTS, prefix=""), "3.5.1", ""),
         (
             replace(REPORTS, kind="secrets", namespace="openshift-etcd"),
