@@ -29,14 +29,9 @@ class Deletion:
         return f"{clean(self.group.name)}: {size(self.group.live)}, {counted(self.group.keys, 'key')}"
 
 
-def get_quota(row: MemberHealth) -> int | None:
-    metrics = row.endpoint.metrics.value if row.endpoint else None
-    return (row.status.quota if row.status else None) or (metrics.quota if metrics else None)
-
-
 def find_lowest_quota(rows: Sequence[MemberHealth]) -> int | None:
     """One member at its quota stops the whole cluster."""
-    return min(filter(None, map(get_quota, rows)), default=None)
+    return min((row.quota for row in rows if row.quota), default=None)
 
 
 def describe_gain(space: Space, quota: int | None) -> str:

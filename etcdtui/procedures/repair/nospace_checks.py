@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from etcdtui.etcd import stderr_causes as causes
 from etcdtui.model.advice.defragmentation import NOSPACE, database_of
-from etcdtui.model.advice.space import MARGIN, get_quota
+from etcdtui.model.advice.space import MARGIN
 from etcdtui.model.cluster.etcd_versions import deletes_over_quota
 from etcdtui.model.cluster.health import MemberHealth, judge
 from etcdtui.model.cluster.quorum import CheckResult
@@ -92,7 +92,7 @@ def _list_fuller(rows: Sequence[MemberHealth], share: float) -> str:
     return ", ".join(
         f"{row.member.label} {size(database.file)} of {size(quota)}"
         for row in rows
-        if (database := database_of(row)) and (quota := get_quota(row)) and database.file >= share * quota
+        if (database := database_of(row)) and (quota := row.quota) and database.file >= share * quota
     )
 
 
