@@ -123,3 +123,8 @@ def test_graphs_fit_any_size_with_any_value(size: tuple[int, int], value: float)
 def test_graphs_give_way_to_urgent_findings() -> None:
     shown = [arrange(160, 48, members=3, latency=6, selected=4, urgent=lines).shown for lines in (4, 30)]
     assert [GRAPHS in panes for panes in shown] == [True, False]
+
+
+def test_first_screen_has_no_graphs_of_many_members() -> None:
+    shown = [arrange(160, 60, members=n, latency=n + 2, selected=4, count=n).shown for n in (5, 6)]
+    assert [GRAPHS in panes for panes in shown] == [True, False]

@@ -8,6 +8,7 @@ MEMBERS, LATENCY, BACKUPS, FINDINGS, GRAPHS = 1, 2, 3, 4, 5
 SQUARE = 110  # columns from which the panes are arranged two by two
 TALL = 36  # lines from which all four panes fit one below another
 GRAPH = 15  # lines that graphs need on the first screen; they leave as many to the panes above
+FEW = 5  # members; more lines are hard to tell apart, and too costly to draw unasked
 LEAST = 5  # minimum lines of a useful pane
 
 
@@ -42,9 +43,10 @@ def arrange(
     selected: int,
     grown: int = 0,
     urgent: int = 0,
+    count: int = 0,
 ) -> Arrangement:
     """``members`` (including the verdicts on marks), ``latency`` and ``urgent`` (warnings and critical
-    findings) are content lines; ``height`` is shared by all panes.
+    findings) are content lines; ``height`` is shared by all panes. ``count``: number of members.
 
     The members are always visible, unless the user maximised another pane.
     """
@@ -54,7 +56,7 @@ def arrange(
     if width >= SQUARE:
         top = max(min(max(members, latency), max(height * 6 // 10, LEAST)), LEAST)
         graphs = min((height - top) // 2, height - top - urgent - 2)
-        if graphs >= GRAPH:
+        if graphs >= GRAPH and count <= FEW:
             return Arrangement(True, (1, 2, 3, 4, 5), ((MEMBERS, top), (GRAPHS, graphs)))
         return Arrangement(True, (1, 2, 3, 4), ((MEMBERS, top),))
     members = min(members, max(height - LEAST, LEAST))

@@ -239,6 +239,7 @@ class DashboardScreen(BaseScreen):
             latency=self.latency.wanted(pane_width(space.width) - 4),
             selected=self._selected,
             grown=self._grown,
+            count=len(self._state.health.members) if self._state else 0,
             urgent=self.findings.urgent_lines(pane_width(space.width) - 4),
         )
         if new == self._arrangement:
