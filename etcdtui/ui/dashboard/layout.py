@@ -8,7 +8,7 @@ MEMBERS, LATENCY, BACKUPS, FINDINGS, GRAPHS = 1, 2, 3, 4, 5
 SQUARE = 110  # columns from which the panes are arranged two by two
 TALL = 36  # lines from which all four panes fit one below another
 GRAPH = 15  # lines that graphs need on the first screen; they leave as many to the panes above
-FEW = 5  # members; more lines are hard to tell apart, and too costly to draw unasked
+FEW = 5  # members; more lines are hard to tell apart in a small graph
 LEAST = 5  # minimum lines of a useful pane
 
 
