@@ -85,7 +85,7 @@ COMMANDS = (
     ),
     Command("putback", "put_back", "Undo a restore; shows the plan first", changes_cluster=True),
     Command("resume", "resume", "Continue or abandon what was interrupted", changes_cluster=True),
-    Command("debts", "debts", "Is the quorum guard still off? Turns it on", aliases=("guard",)),
+    Command("debts", "debts", "Is the quorum guard still off? Turns it on", aliases=("guard", "g")),
     Command("members", "go_to(1)", "The members of the cluster", "1", aliases=("m",)),
     Command("latency", "go_to(2)", "How long reads take, and the disks", "2", aliases=("l",)),
     Command("backups", "go_to(3)", "The backups in all places", "3", aliases=("snapshots",)),

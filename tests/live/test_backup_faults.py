@@ -320,7 +320,7 @@ DEATHS = [
     ("verify", "etcdtui.procedures.backup.verify_on_host:prove", 1, False),
     ("bring", "etcdtui.local_files:Landing.write", 5, True),
     ("bring", "etcdtui.local_files:Landing.settle", 2, False),
-    ("prove", "etcdtui.procedures.backup.manifests:keep", 1, False),
+    ("prove", "etcdtui.procedures.backup.manifests:replace_with", 1, False),
     (f"store {STORE}", "etcdtui.local_files:Landing.settle", 1, True),
     ("manifest", "etcdtui.procedures.backup.manifests:place_on_host", 1, True),
     ("thin", "pathlib:Path.unlink", 1, True),
