@@ -69,6 +69,11 @@ def version() -> Request:
     return Request("GET", "/version")
 
 
+def unknown_page() -> Request:
+    """Answered with 404 without any lock. From 3.6 on even /version waits for a commit of the database."""
+    return Request("GET", "/etcdtui-ping")
+
+
 def metrics() -> Request:
     """The metrics page."""
     return Request("GET", "/metrics")

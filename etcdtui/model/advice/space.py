@@ -13,13 +13,15 @@ from etcdtui.text import clean, counted, size
 
 MARGIN = 0.9  # of the quota; above this, the alarm would soon return
 MOST = 3  # groups that are named
+LARGE = 0.05  # of the live data; deleting a smaller group would only do harm
 _PLATFORM = ("openshift", "kube-", "default")  # beginnings of namespaces that the cluster itself needs
+_OC_NAMES = {"controllers": "replicationcontrollers", "accesstokens.oauth": "oauthaccesstokens"}
 
 
 @dataclass(frozen=True, slots=True)
 class Deletion:
-    """A group that takes much of the quota. ``command`` only lists it where deleting all of it would break
-    the cluster, and is empty where no command selects just these keys."""
+    """A group that takes much of the quota. ``command`` only lists it where deleting all of it could break
+    the cluster or a workload, and is empty where no command selects just these keys."""
 
     group: Group
     command: str
@@ -40,30 +42,47 @@ def describe_gain(space: Space, quota: int | None) -> str:
 
 
 def advise_deletions(space: Space, rows: Sequence[MemberHealth]) -> tuple[Deletion, ...]:
-    """The largest groups, until the rest fits into the quota; none if it fits as it is."""
+    """The largest groups, until the rest fits into the quota; none if it fits as it is. Where no group is
+    large, the kinds that are large over all namespaces."""
     quota = find_lowest_quota(rows)
     if not quota or not space.live:
         return ()
     by_oc = not any(
         row.status.alarms and not deletes_over_quota(row.status.version) for row in rows if row.status
     )
+    least = LARGE * space.live
+    large = [group for group in space.groups if group.live >= least]
     excess, named = space.smallest - MARGIN * quota, []
-    for group in sorted(space.groups, key=lambda group: -group.live)[:MOST]:
-        if excess >= 0 and group.live:
-            named.append(Deletion(group, _make_command(group, by_oc=by_oc)))
+    for group in sorted(large or space.kinds, key=lambda group: -group.live)[:MOST]:
+        if excess >= 0 and group.live >= least:
+            command = _make_command(group, by_oc=by_oc) if large else _list_objects(group, "-A")
+            named.append(
+                Deletion(group, command if clean(command, 1000) == command else "")
+            )  # as it is shown
             excess -= group.live * space.smallest / space.live
     return tuple(named)
 
 
+def _list_objects(group: Group, *where: str) -> str:
+    return (
+        shlex.join(("oc", "get", _OC_NAMES.get(group.kind, group.kind), *where)) if group.kubernetes else ""
+    )
+
+
 def _make_command(group: Group, *, by_oc: bool) -> str:
     where = ("-n", group.namespace) if group.namespace else ()
-    vital = group.kind != "events" and (not group.namespace or group.namespace.startswith(_PLATFORM))
-    if group.kubernetes and vital:
-        command = shlex.join(("oc", "get", group.kind, *where))
-    elif group.kubernetes and by_oc and group.namespace:
-        command = shlex.join(("oc", "delete", group.kind, *where, "--all"))
-    else:
-        # Always in quotes: copied from a wrapped line, a part of the prefix would delete more.
-        prefix = group.prefix.replace("'", "'\\''")
-        command = f"etcdctl del --prefix -- '{prefix}'" if prefix else ""
-    return command if clean(command, 1000) == command else ""  # as shown, it would select other keys
+    if group.kubernetes and not _is_disposable(group):
+        return _list_objects(group, *where)
+    if group.kubernetes and by_oc and group.namespace:
+        return shlex.join(("oc", "delete", group.kind, *where, "--all"))
+    # Always in quotes: copied from a wrapped line, a part of the prefix would delete more.
+    prefix = group.prefix.replace("'", "'\\''")
+    return f"etcdctl del --prefix -- '{prefix}'" if prefix else ""
+
+
+def _is_disposable(group: Group) -> bool:
+    """Events, and custom resources of users. With a claim or a secret goes what no etcd backup restores."""
+    custom = group.kind.count(".") > 1 and not group.kind.endswith((".k8s.io", ".openshift.io"))
+    return group.kind == "events" or (
+        custom and bool(group.namespace) and not group.namespace.startswith(_PLATFORM)
+    )

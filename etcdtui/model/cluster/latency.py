@@ -11,6 +11,7 @@ KEPT = 120  # samples: two minutes at one a second
 FSYNC_ADVICE, FSYNC_ALERT = 0.010, 0.5
 COMMIT_ADVICE, COMMIT_ALERT = 0.025, 0.5
 """Disk latency limits for etcd (p99): its hardware recommendation, and OpenShift's alerts (4.16 on)."""
+SLOW_FLUSH = 0.1  # median: a heartbeat of the leader, and ten times what etcd advises as p99
 RTT_ALERT = 0.15  # round trip between members (p99)
 
 DISK_USERS = "sudo systemd-cgtop --order=io"

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.latency import COMMIT_ALERT, FSYNC_ALERT, percentile
+from etcdtui.model.cluster.latency import COMMIT_ALERT, FSYNC_ALERT, SLOW_FLUSH, percentile
 from etcdtui.model.cluster.member_state import SLOW_READ, MemberHealth
 from etcdtui.model.cluster.view import FRESH_METRICS, ClusterView
 from etcdtui.model.members import DiskMetrics
 
-SLOW_FLUSH = 0.1  # seconds, median: a heartbeat of the leader, and ten times what etcd advises as p99
 FLUSHES = 6  # samples that a median needs
 PROMPT = 0.05  # seconds, median: a process that answers within them has CPU
 READS_ALERT, WRITES_ALERT = 3.0, 5.0  # seconds, p99; limits of OpenShift's alerts

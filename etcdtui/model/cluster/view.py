@@ -14,7 +14,7 @@ from etcdtui.model.backups.locations import Backup, BackupCopy, Location, Locati
 from etcdtui.model.backups.time_taken import HostClock
 from etcdtui.model.cluster.history import History
 from etcdtui.model.cluster.identity_key import IdentityKey
-from etcdtui.model.cluster.latency import LatencySeries, ReadTimes
+from etcdtui.model.cluster.latency import SLOW_FLUSH, LatencySeries, ReadTimes
 from etcdtui.model.cluster.platform import ApiFacts, HostFacts
 from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.cluster.reach import Reach
@@ -53,7 +53,7 @@ class EndpointView:
     port: int | None = None  # port of its HTTP gateway, if that is used
     asked_through: str = ""  # the query host of its last answer or failure
     indexes: tuple[tuple[float, int], ...] = ()  # its last raft indexes with their times, oldest first
-    diskless: LatencySeries = field(default_factory=LatencySeries)  # of /version, only while it seems slow
+    diskless: LatencySeries = field(default_factory=LatencySeries)  # only while it seems slow
     # With their times, oldest first, also from earlier runs: leader changes of this process, database sizes.
     change_history: tuple[tuple[float, int], ...] = ()
     size_history: tuple[tuple[float, int], ...] = ()
@@ -128,13 +128,14 @@ class ClusterView:
         return by_id or next((e for e in self.endpoints if e.url in member.client_urls), None)
 
     def best_endpoint(self) -> EndpointView | None:
-        """The best member for reading its own data: a voter rather than a learner, a follower rather than the
-        busier leader, then the highest applied index. None if none answers."""
+        """The best member for reading its own data: a voter rather than a learner, one with a quick disk, a
+        follower rather than the busier leader, then the highest applied index. None if none answers."""
 
-        def rank(endpoint: EndpointView) -> tuple[bool, bool, int]:
-            status = endpoint.status.value
+        def rank(endpoint: EndpointView) -> tuple[bool, bool, bool, int]:
+            status, metrics = endpoint.status.value, endpoint.metrics.value
             assert status is not None
-            return status.learner, status.is_leader, -status.raft_applied
+            slow = metrics is not None and metrics.fsync.median > SLOW_FLUSH
+            return status.learner, slow, status.is_leader, -status.raft_applied
 
         answering = (e for e in self.endpoints if e.status.current(self.now, e.fresh) is not None)
         return min(answering, key=rank, default=None)

@@ -197,7 +197,7 @@ def sizes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"{name}: database at {size / quota:.0%} of its quota "
                 f"({text.size(size)} of {text.size(quota)}).",
                 f"{text.size(used)} of it is in use. At the quota etcd accepts no writes (alarm NOSPACE).",
-                "c on a backup shows what grew. Free unused pages: "
+                ":space shows what fills it. Free unused pages: "
                 f"{WriteKey.DEFRAGMENTATION.shown(view.read_only)}",
                 name,
                 effect_of=("alarm-nospace",),
@@ -242,19 +242,19 @@ def grows(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         Severity.WARNING,
         f"The database grows {pace}.",
         f"{text.size(largest)} of {text.size(quota)}; by {source}.",
-        "c on a backup shows what grew. At the quota etcd accepts no writes.",
+        ":space shows what fills it. At the quota etcd accepts no writes.",
         effect_of=("alarm-nospace", f"quota-{row.member.hex_id}"),
         alert=Alert.GROWTH,
     )
 
 
 def _measure_rush(view: ClusterView, row: MemberHealth, size: int) -> float:
-    """Bytes a second over the last hours; 0 unless it grew more than once: one import is no trend."""
+    """Bytes a second over the last hours; 0 if one step made nearly all of it: one import is no trend."""
     saved = row.endpoint.size_history if row.endpoint else ()
     points = [*((at, was) for at, was in saved if 0 < view.now - at <= RUSH), (view.now, size)]
     grown = growing(points)
-    steps = sum(after > before for (_, before), (_, after) in pairwise(points))
-    return grown.rate if grown.seconds >= RUSH_SEEN and steps > 1 else 0.0
+    largest = max((after - before for (_, before), (_, after) in pairwise(points)), default=0)
+    return grown.rate if grown.seconds >= RUSH_SEEN and largest < 0.9 * grown.rate * grown.seconds else 0.0
 
 
 RULES: tuple[Rule, ...] = (slow_reads, slow_disks, find_lag, sizes, grows)

@@ -22,6 +22,7 @@ ELECTIONS = "elections"  # key of the finding
 CHANGES_ALERT, CHANGES_WITHIN = 5, 600.0
 PROBES = 6
 FAILED_SHARE, CALLS_PER_SECOND, PROPOSALS_PER_SECOND, FAILURES = 0.1, 2.0, 5.0, 50
+STREAMS = ("Watch", "LeaseKeepAlive")  # one that its client closes may count as failed, as in a rollout
 _CHECK = "Check disk and CPU of each member (enter on it), then the network."
 
 
@@ -124,7 +125,8 @@ def find_failures(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
         (row, calls, window)
         for row, now, window in measured
         for calls in now.calls
-        if calls.failed >= max(FAILURES, calls.count * FAILED_SHARE)
+        if calls.method not in STREAMS
+        and calls.failed >= max(FAILURES, calls.count * FAILED_SHARE)
         and calls.count / window > CALLS_PER_SECOND
     ]
     if failing:

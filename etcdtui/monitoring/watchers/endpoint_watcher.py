@@ -217,7 +217,7 @@ class EndpointWatcher(Watcher):
         times: dict[int, float] = {}
         listed: MemberList | None = None
         own: Problem | None = None
-        first = [gateway.version()] if self._metrics.in_doubt else []  # it needs no disk
+        first = [gateway.unknown_page()] if self._metrics.in_doubt else []  # it needs no disk
         try:
             for answer in pipe.ask([*first, *requests], self._patience):
                 if (index := answer.index - len(first)) < 0:

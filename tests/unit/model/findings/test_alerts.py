@@ -75,6 +75,8 @@ def test_condition_of_an_alert_is_one_finding_of_two_lines(first: EndpointView, 
 @pytest.mark.parametrize(
     "first",
     [
+        measure(1, calls=(MethodCalls("Watch", 150, 150),)),
+        grow(2000, 2300, 2301),
         measure(1, fsync_p99=2.0, fsync=Timing(100, 0.004, 0.03)),
         measure(1, fsync_p99=0.3, fsync=Timing(3, 0.2, 0.2)),
         measure(1, None, fsync_p99=2.0, fsync=Timing(100, 1.0, 2.0)),

@@ -94,6 +94,8 @@ def test_measuring_is_given_up_when_it_cannot_end_in_time(seconds: int, most: fl
             "3.5.1",
             "oc get secrets -n openshift-etcd",
         ),
+        (replace(REPORTS, kind="persistentvolumeclaims"), "3.5.21", "oc get persistentvolumeclaims -n blue"),
+        (replace(REPORTS, kind="secrets"), "3.5.1", "oc get secrets -n blue"),
         (replace(REPORTS, kind="nodes", namespace=""), "3.5.21", "oc get nodes"),
         (replace(REPORTS, kind="events", namespace="default"), "3.5.21", "oc delete events -n default --all"),
         (Group("x", "", 1, MIB, 0, "/a;b/", kubernetes=False), "3.5.21", "etcdctl del --prefix -- '/a;b/'"),
@@ -111,3 +113,9 @@ def test_groups_are_named_until_the_rest_fits() -> None:
     groups = [replace(REPORTS, namespace=f"n{n}", live=(5 if n in (3, 7) else 1) * MIB) for n in range(90)]
     named = advise_deletions(fill(*groups), judge(make_full()).members)
     assert [one.group.namespace for one in named] == ["n3", "n7"]
+
+
+def test_kind_is_named_and_no_small_group_when_many_namespaces_fill_it() -> None:
+    events = [replace(REPORTS, kind="events", namespace=f"n{n}", live=MIB) for n in range(94)]
+    (named,) = advise_deletions(fill(replace(REPORTS, live=2 * MIB), *events), judge(make_full()).members)
+    assert named.command == "oc get events -A"
