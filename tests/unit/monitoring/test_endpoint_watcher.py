@@ -149,6 +149,7 @@ CASES = {
 }
 ANSWERS = {path: recorded("gateway", "3.5.1", case).raw for path, case in CASES.items()}
 ANSWERS["/version"] = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
+ANSWERS["/etcdtui-ping"] = b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n"
 
 
 class BusyPipe:
