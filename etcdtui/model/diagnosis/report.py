@@ -135,8 +135,13 @@ def settled(view: ClusterView, member_id: int, probe: Probe) -> bool:
     """Whether the diagnosis is final, whatever the outstanding results are."""
     health = judge(view)
     row = health.member(member_id)
-    found = diagnose(Evidence(view, health, row, probe)) if row is not None else None
-    return found is None or (found.sure is Sure.CERTAIN and not found.by_silence)
+    if row is None:
+        return True
+    found = diagnose(Evidence(view, health, row, probe))
+    unheard = probe.own is None and probe.own_problem is None
+    if found.cause is Cause.NOTHING and unheard and row.host is not None and row.host.link.problem is None:
+        return False  # only its host can tell of a stopped kubelet or a wrong clock
+    return found.sure is Sure.CERTAIN and not found.by_silence
 
 
 def _still_asking(evidence: Evidence) -> Diagnosis:

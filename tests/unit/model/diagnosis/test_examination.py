@@ -700,6 +700,12 @@ def test_silence_is_no_verdict_while_somebody_is_asked(view: ClusterView, came: 
     assert look(view, replace(came, took=20.0, pending=())).cause is not Cause.ASKING
 
 
+def test_healthy_member_is_not_settled_before_its_host_answers() -> None:
+    came = probe(tries(), took=None, pending=("its host",))
+    assert not settled(WELL, 0xA3, came)
+    assert settled(WELL, 0xA3, replace(came, own=own(RUNNING)))
+
+
 # Members of one name.
 
 FORMER = member(9, name=M3)  # 192.168.50.18; the living one has 192.168.50.12
