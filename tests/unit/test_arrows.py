@@ -26,7 +26,7 @@ def test_the_import_contracts_hold() -> None:
 @pytest.mark.parametrize("room", ["model", "etcd", "errors.py"])
 def test_the_nouns_and_the_parsers_know_the_standard_library_only(room: str) -> None:
     ours = {f"etcdtui.{name}" for name in ("model", "etcd", "text", "errors", "refusals", "way_on")}
-    ours |= {"google_crc32c"} if room == "etcd" else set()  # etcd's hash of a snapshot
+    ours |= {"crc32c"} if room == "etcd" else set()  # etcd's hash of a snapshot
     path = ROOT / "etcdtui" / room
     for file in sorted(path.rglob("*.py")) if path.is_dir() else [path]:
         for name in _imported(file):
@@ -58,7 +58,7 @@ def test_no_modules_import_each_other_in_a_circle() -> None:
 
 
 AFTER_THE_FIRST_FRAME = (
-    *("paramiko", "kubernetes", "humanize", "google_crc32c", "wsproto", "plotext"),
+    *("paramiko", "kubernetes", "humanize", "crc32c", "wsproto", "plotext"),
     *("etcdtui.cli.backups", "etcdtui.etcd.snapshot", "etcdtui.model.findings.all_rules"),
     *("etcdtui.model.diagnosis", "etcdtui.openshift.csrs", "etcdtui.procedures.journal.migration"),
     *("etcdtui.monitoring.live_keys", "etcdtui.procedures.engine.engine", "etcdtui.procedures.registry"),

@@ -16,7 +16,7 @@ from threading import Event, Thread
 from types import TracebackType
 from typing import Final
 
-from google_crc32c import Checksum
+from crc32c import CRC32CHash
 
 from etcdtui.errors import Cancelled
 from etcdtui.etcd.snapshot.bbolt import Damaged, Meta, PagedFile, Unreadable, metas
@@ -291,7 +291,7 @@ def _cluster(structure: Structure, known: SnapshotFacts, problems: list[str]) ->
 
 
 def _crc(file: PagedFile, structure: Structure, watch: _Watch) -> int:
-    checksum = Checksum()
+    checksum = CRC32CHash()
     for name in sorted(structure.buckets):
         bucket = structure.buckets[name]
         checksum.update(name)
