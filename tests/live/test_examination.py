@@ -314,6 +314,9 @@ def test_a_machine_whose_address_was_used_again(tmp_path: Path) -> None:
         lab.do("destroy-node", M3)
         lab.do("reuse-address", M3)
         lab.do("build-node", "masternode7")
+        # A login before the lab has noted the new host key is refused, and not tried again for two minutes.
+        until(lambda: "masternode7" in lab.config.read_text(), "the lab does not name the new host")
+        cluster.cluster.refresh()
         cluster.until(lambda seen: state(*AWAY)(seen) and _answers(seen, M3))
         seen = look(cluster, M3)
         assert (seen.cause, seen.advice, seen.case) == (Cause.IMPOSTOR, Advice.REPLACE, Case.BARE_METAL), (
