@@ -105,7 +105,7 @@ class Interruptions:
         NotAllowed without a reason, or while a command runs under its lock, and JournalError."""
         if not reason.strip():
             raise NotAllowed(
-                "A reason is needed to abandon a procedure: whoever reads the journal will ask.",
+                "A reason is needed to abandon a procedure: the journal records it.",
                 code=Refusal.BAD_REQUEST,
             )
         run = self._journal.read(interruption.id)
