@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import random
@@ -231,9 +232,11 @@ def test_nobody_else_gets_in_and_no_port_is_opened(tmp_path: Path) -> None:
         assert etcd._etcd is not None
         inodes = set()
         for fd in Path(f"/proc/{etcd._etcd.pid}/fd").iterdir():
-            found = os.readlink(fd)
-            if found.startswith("socket:["):
-                inodes.add(found[8:-1])
+            with contextlib.suppress(FileNotFoundError):  # closed since it was listed
+                found = os.readlink(fd)
+                if found.startswith("socket:["):
+                    inodes.add(found[8:-1])
+        assert inodes  # it listens on Unix sockets
         for table in ("tcp", "tcp6", "udp", "udp6"):
             lines = Path(f"/proc/net/{table}").read_text().splitlines()[1:]
             assert not [line for line in lines if line.split()[9] in inodes], table
