@@ -15,10 +15,10 @@ from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.command_log import CommandLog, CommandRecord
-from etcdtui.monitoring.connections import ApiWay, Connect, connect
 from etcdtui.monitoring.diagnoses import DiagnosisWatcher
-from etcdtui.monitoring.host_way import HostWay
-from etcdtui.monitoring.host_ways import HostWays
+from etcdtui.monitoring.hosts.connections import ApiWay, Connect, connect
+from etcdtui.monitoring.hosts.host_way import HostWay
+from etcdtui.monitoring.hosts.host_ways import HostWays
 from etcdtui.monitoring.readiness import begun, places_listed
 from etcdtui.monitoring.saved_inventory import Memory, path_of
 from etcdtui.monitoring.watch_list import NAMED, WatchList

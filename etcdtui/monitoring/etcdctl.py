@@ -14,7 +14,7 @@ from etcdtui.etcd import etcdctl_output as answers
 from etcdtui.etcd.stderr_causes import choose_error, explain
 from etcdtui.model.members import EndpointStatus, MemberList
 from etcdtui.model.problems import Fault, Problem
-from etcdtui.monitoring.query_host import QueryHost
+from etcdtui.monitoring.hosts.query_host import QueryHost
 
 TIMEOUT = 8.0  # seconds; etcdctl gives up after its own two for each command
 

@@ -6,7 +6,7 @@ from urllib.parse import urlsplit
 
 from etcdtui.etcd.commands import openssl_pipe
 from etcdtui.etcd.python_pipe import python_pipe
-from etcdtui.monitoring.query_host import QueryHost
+from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.openshift.etcd_pod import is_exec
 from etcdtui.remote.etcd_pipe import GatewayPipe
 

@@ -15,7 +15,7 @@ from etcdtui.etcd.key_pages import LiveKey, Page
 from etcdtui.etcd.stderr_causes import explain
 from etcdtui.model.cluster.view import ClusterView, Transport
 from etcdtui.monitoring.gateway_connection import client_port, open_pipe
-from etcdtui.monitoring.query_host import QueryHost
+from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
 PAGE = 500  # keys, as in a list of oc: up to 3.6 etcd loads their values too, although none is sent

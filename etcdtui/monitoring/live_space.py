@@ -21,7 +21,7 @@ from etcdtui.local_files import faults
 from etcdtui.model.cluster.view import ClusterView, Transport
 from etcdtui.model.space import Space
 from etcdtui.monitoring.gateway_connection import open_pipe
-from etcdtui.monitoring.query_host import QueryHost
+from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.refusals import Refusal
 from etcdtui.remote.etcd_pipe import GatewayPipe
 from etcdtui.text import size

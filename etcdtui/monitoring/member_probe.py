@@ -20,8 +20,8 @@ from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.report import settled
 from etcdtui.model.members import Member
 from etcdtui.model.problems import Fault, Problem
+from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.monitoring.problems import problem_of
-from etcdtui.monitoring.query_host import QueryHost
 from etcdtui.openshift import pod_containers
 from etcdtui.openshift.api_objects import PODS
 from etcdtui.openshift.etcd_pod import is_exec, pod_on

@@ -9,7 +9,7 @@ from etcdtui.model.cluster.health import Level, MemberHealth, judge
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.problems import Fault
 from etcdtui.monitoring.cluster_state import ClusterState
-from etcdtui.monitoring.query_host import QueryHostSelector
+from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.watcher import Watcher
 
 LOOK = 1.4  # seconds of observation from each host

@@ -13,12 +13,12 @@ from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.model.members import MemberList
 from etcdtui.monitoring.cluster_state import ClusterState
-from etcdtui.monitoring.discovery import host_part, supposed, urls_of
-from etcdtui.monitoring.host_keys import HostKeys
-from etcdtui.monitoring.host_registry import HostRegistry
-from etcdtui.monitoring.host_ways import HostWays
+from etcdtui.monitoring.hosts.discovery import host_part, supposed, urls_of
+from etcdtui.monitoring.hosts.host_keys import HostKeys
+from etcdtui.monitoring.hosts.host_registry import HostRegistry
+from etcdtui.monitoring.hosts.host_ways import HostWays
+from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.problems import problem_of
-from etcdtui.monitoring.query_host import QueryHostSelector
 from etcdtui.monitoring.quorum_recheck import QuorumRecheck
 from etcdtui.monitoring.readiness import heard_since, verdict_due
 from etcdtui.monitoring.saved_inventory import Memory

@@ -15,8 +15,8 @@ from etcdtui.config import clusters
 from etcdtui.lab.demo import Lab
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.command_log import CommandLog
-from etcdtui.monitoring.connections import ApiWay, connect
-from etcdtui.monitoring.host_ways import HostWays
+from etcdtui.monitoring.hosts.connections import ApiWay, connect
+from etcdtui.monitoring.hosts.host_ways import HostWays
 from tests.bench.program import PANES, dashboard, environment
 from tests.bench.refresh import Talk, timed
 from tests.bench.report import Result, load, median, milliseconds

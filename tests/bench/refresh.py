@@ -14,8 +14,8 @@ from etcdtui.config import clusters as config
 from etcdtui.etcd import commands
 from etcdtui.lab.demo import Lab
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
-from etcdtui.monitoring.connections import connect
-from etcdtui.monitoring.query_host import QueryHostSelector
+from etcdtui.monitoring.hosts.connections import connect
+from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
 from etcdtui.openshift.host.host_output import parse_access
 from etcdtui.openshift.host.host_scripts import access_script

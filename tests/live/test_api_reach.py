@@ -23,7 +23,7 @@ from etcdtui.model.cluster.health import MemberState
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import Transport
 from etcdtui.monitoring.gateway_connection import open_pipe
-from etcdtui.monitoring.query_host import QueryHost
+from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.openshift.host.host_output import HostAccess, parse_access
 from etcdtui.openshift.host.host_scripts import access_script
 from etcdtui.procedures.backup.plan import BackupRequest

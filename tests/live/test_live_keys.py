@@ -13,8 +13,8 @@ from etcdtui.etcd.key_pages import Compacted, LiveKey
 from etcdtui.etcd.snapshot.contents import Contents
 from etcdtui.etcd.snapshot.diff import compare_live
 from etcdtui.model.backups.contents import Change
+from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.monitoring.live_keys import LiveKeys
-from etcdtui.monitoring.query_host import QueryHost
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.remote.local import LocalRunner
 from tests.data.record import Trio, trio

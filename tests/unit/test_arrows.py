@@ -59,7 +59,7 @@ def test_no_modules_import_each_other_in_a_circle() -> None:
 
 AFTER_THE_FIRST_FRAME = (
     *("paramiko", "kubernetes", "humanize", "crc32c", "wsproto", "plotext"),
-    *("etcdtui.cli.backups", "etcdtui.etcd.snapshot", "etcdtui.model.findings.all_rules"),
+    *("etcdtui.cli.backup.backups", "etcdtui.etcd.snapshot", "etcdtui.model.findings.all_rules"),
     *("etcdtui.model.diagnosis", "etcdtui.openshift.csrs", "etcdtui.procedures.journal.migration"),
     *("etcdtui.monitoring.live_keys", "etcdtui.procedures.engine.engine", "etcdtui.procedures.registry"),
 )

@@ -245,6 +245,9 @@ REPAIRED_HERE = frozenset(
 )
 """Causes that etcdtui can plan a repair for."""
 
+SLOW_CAUSES = frozenset({Cause.SLOW_DISK, Cause.SLOW})
+"""The member works, but slowly. As the leader it slows every write, so another should lead."""
+
 DIES_OF_DATA = frozenset({Cause.DAMAGED, Cause.WIPED, Cause.DIVERGED})
 """A member that has ended for one of these ends at every start, however readable its database is."""
 

@@ -29,7 +29,7 @@ from etcdtui.model.backups.listing import (
 from etcdtui.model.backups.locations import HERE, BackupCopy, Location, LocationKind
 from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.monitoring.cluster_state import ClusterState
-from etcdtui.monitoring.connections import is_local
+from etcdtui.monitoring.hosts.connections import is_local
 from etcdtui.monitoring.problems import problem_of
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.openshift.host.backup_manifests import AT_ONCE, manifests_script, parse_manifests

@@ -21,8 +21,8 @@ from etcdtui.model.problems import Fault, Problem
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.etcdctl import ask_etcdctl
 from etcdtui.monitoring.gateway_connection import client_port, gateway_ports, open_pipe
+from etcdtui.monitoring.hosts.query_host import QueryHost, QueryHostSelector
 from etcdtui.monitoring.problems import problem_of
-from etcdtui.monitoring.query_host import QueryHost, QueryHostSelector
 from etcdtui.monitoring.saved_inventory import Memory
 from etcdtui.monitoring.watchers.late_read import LateRead
 from etcdtui.monitoring.watchers.member_metrics import MemberMetrics

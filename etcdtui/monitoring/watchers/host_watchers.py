@@ -15,9 +15,9 @@ from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import HostView
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.disk_history import DiskHistory, Points
-from etcdtui.monitoring.host_way import HostWay
+from etcdtui.monitoring.hosts.host_way import HostWay
+from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.problems import problem_of
-from etcdtui.monitoring.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.openshift.etcd_pod import is_exec, of_pod
 from etcdtui.openshift.host.host_clock import Asked

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd import cluster_version
 from etcdtui.monitoring.cluster_state import ClusterState
-from etcdtui.monitoring.query_host import QueryHostSelector
+from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.watcher import Watcher
 
 PATIENCE = 15.0  # seconds

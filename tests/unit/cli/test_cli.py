@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.cli import backups as cli_backups
 from etcdtui.cli import main as cli
+from etcdtui.cli.backup import backups as cli_backups
 from etcdtui.cli.cluster import cluster_config
 from etcdtui.cli.dashboard import open_dashboard
 from etcdtui.cli.status_text import as_json, as_lines

@@ -12,11 +12,11 @@ from typing import Any
 
 import pytest
 
-from etcdtui.cli import backups as cli_backups
 from etcdtui.cli import main as cli
-from etcdtui.cli import prometheus as metricsfile
-from etcdtui.cli.backups_text import table
-from etcdtui.cli.prometheus import MetricsFile
+from etcdtui.cli.backup import backups as cli_backups
+from etcdtui.cli.backup import prometheus as metricsfile
+from etcdtui.cli.backup.backups_text import table
+from etcdtui.cli.backup.prometheus import MetricsFile
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import NotAllowed
 from etcdtui.model.backups.locations import HERE, LocationView

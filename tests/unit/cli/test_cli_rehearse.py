@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.cli import main as cli
-from etcdtui.cli.rehearse import STOPPED, last
+from etcdtui.cli.backup.rehearse import STOPPED, last
 from etcdtui.errors import Cancelled, ConfigError
 from etcdtui.model.backups.host_files import DIRTY
 from etcdtui.model.backups.manifest import Manifest

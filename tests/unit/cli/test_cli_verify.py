@@ -149,7 +149,7 @@ def test_what_is_encrypted_is_not_called_bad(
 
 def test_on_a_terminal_it_tells_how_far_it_is(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("sys.stderr", screen := Terminal())
-    monkeypatch.setattr("etcdtui.cli.verify.EVERY", 0.0)
+    monkeypatch.setattr("etcdtui.cli.backup.verify.EVERY", 0.0)
     folder = Path(placed(tmp_path, STAMP, OLD).set.directory)
     assert cli.main(["verify", str(folder)]) == 0
     assert f" of 96K  {SNAPSHOT}" in screen.getvalue() and screen.getvalue().endswith("\r\x1b[K")

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.cli import main as cli
-from etcdtui.cli.prometheus import _HELP, _REHEARSED
+from etcdtui.cli.backup.prometheus import _HELP, _REHEARSED
 from etcdtui.cli.status_text import as_json
 from etcdtui.config import clusters
 from etcdtui.drill.catalogue import DRILLS

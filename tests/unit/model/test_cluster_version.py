@@ -26,7 +26,7 @@ from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
-from etcdtui.monitoring.query_host import QueryHostSelector
+from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.saved_inventory import Inventory, path_of, remember
 from etcdtui.monitoring.watchers.stored_version import StoredVersionWatcher
 from etcdtui.openshift.host.host_output import HostAccess

@@ -18,7 +18,7 @@ from etcdtui.model.members import MemberList
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
-from etcdtui.monitoring.query_host import QueryHostSelector
+from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.readiness import hosts_read, places_listed, settled, ssh_tried
 from etcdtui.monitoring.saved_inventory import Inventory, Memory, path_of, recall, remember
 from etcdtui.monitoring.watchers.watcher import Watcher

@@ -15,7 +15,7 @@ from etcdtui.errors import ConfigError, ConnectionRefused
 from etcdtui.model.cluster.platform import ApiFacts, NodeFacts
 from etcdtui.model.members import MemberList
 from etcdtui.monitoring import Cluster, saved_inventory
-from etcdtui.monitoring.discovery import Identity, KnownHost, found_host, supposed, twins
+from etcdtui.monitoring.hosts.discovery import Identity, KnownHost, found_host, supposed, twins
 from etcdtui.monitoring.saved_inventory import Inventory, path_of, recall
 from etcdtui.openshift.host.host_output import HostAccess, parse_access
 from etcdtui.remote.runner import Completed, Runner, Stream

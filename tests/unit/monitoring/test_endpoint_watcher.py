@@ -16,7 +16,7 @@ from etcdtui.errors import EtcdTuiError, TimedOut, Unreachable
 from etcdtui.etcd.gateway_api import linearizable_read
 from etcdtui.etcd.http1 import Request, ResponseParser
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
-from etcdtui.monitoring.query_host import QueryHostSelector
+from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers import endpoint_watcher
 from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
 from etcdtui.monitoring.watchers.late_read import QUORUM_GIVES_UP, LateRead

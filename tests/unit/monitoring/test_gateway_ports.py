@@ -16,7 +16,7 @@ from etcdtui.model.problems import Fault
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.etcdctl import EtcdctlReading
 from etcdtui.monitoring.gateway_connection import gateway_ports
-from etcdtui.monitoring.query_host import QueryHostSelector
+from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers import endpoint_watcher as endpoints
 from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
 from etcdtui.openshift.host.host_output import HostAccess

@@ -9,7 +9,7 @@ from unittest.mock import Mock
 from etcdtui.config.clusters import Host
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
-from etcdtui.monitoring.query_host import QueryHostSelector
+from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.host_watchers import HostWatcher
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.paths import Layout

@@ -23,13 +23,13 @@ from etcdtui.errors import (
 )
 from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.model.cluster.reach import Reach
-from etcdtui.monitoring import host_way
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.command_log import CommandLog
-from etcdtui.monitoring.connections import ApiWay
-from etcdtui.monitoring.host_way import HostWay
-from etcdtui.monitoring.host_ways import HostWays
-from etcdtui.monitoring.query_host import QueryHostSelector
+from etcdtui.monitoring.hosts import host_way
+from etcdtui.monitoring.hosts.connections import ApiWay
+from etcdtui.monitoring.hosts.host_way import HostWay
+from etcdtui.monitoring.hosts.host_ways import HostWays
+from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.host_watchers import HostWatcher
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.paths import Layout

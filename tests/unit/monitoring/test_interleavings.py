@@ -12,8 +12,8 @@ from etcdtui.errors import EtcdTuiError, TimedOut, Unreachable
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.command_log import CommandLog
-from etcdtui.monitoring.connections import ApiWay
-from etcdtui.monitoring.query_host import QueryHostSelector
+from etcdtui.monitoring.hosts.connections import ApiWay
+from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.host_watchers import LinkWatcher
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.remote.kubernetes import api as reaching

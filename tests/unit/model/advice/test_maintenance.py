@@ -35,7 +35,7 @@ from etcdtui.model.members import MemberList
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
-from etcdtui.monitoring.query_host import QueryHostSelector
+from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.procedures.engine.procedure import Event, ManualTask, Procedure, Progress, UserAnswer
 from etcdtui.procedures.journal.writer import Journal

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.cli import main as cli
-from etcdtui.cli.verify_text import contents_lines
+from etcdtui.cli.backup.verify_text import contents_lines
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.backups.contents import MOST, Summary, Tally
 from tests.recorded import VERSIONS

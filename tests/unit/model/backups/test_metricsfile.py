@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.cli import prometheus as metricsfile
+from etcdtui.cli.backup import prometheus as metricsfile
 from etcdtui.local_files import LocalFault
 from etcdtui.model.backups.locations import HERE, Location, LocationKind, LocationView
 from etcdtui.model.problems import Fault, Problem

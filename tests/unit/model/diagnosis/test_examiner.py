@@ -17,8 +17,8 @@ from etcdtui.model.members import MemberList
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from etcdtui.monitoring import member_probe as examiner
+from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.monitoring.member_probe import Examiner
-from etcdtui.monitoring.query_host import QueryHost
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.runner import Completed, Stream

@@ -23,8 +23,8 @@ from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
-from etcdtui.monitoring.host_way import HostWay
-from etcdtui.monitoring.query_host import QueryHostSelector
+from etcdtui.monitoring.hosts.host_way import HostWay
+from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.host_watchers import HostWatcher
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.answers import Mailbox

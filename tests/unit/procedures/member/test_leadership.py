@@ -12,7 +12,7 @@ from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
-from etcdtui.monitoring.query_host import QueryHostSelector
+from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.engine.procedure import UserAnswer as Reply

@@ -26,7 +26,7 @@ from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.terminal_output import say
 
 if TYPE_CHECKING:
-    from etcdtui.cli import prometheus
+    from etcdtui.cli.backup import prometheus
     from etcdtui.config.clusters import ClusterConfig
     from etcdtui.model.backups.retention import Rule
     from etcdtui.procedures.service import Operations
@@ -68,7 +68,7 @@ def register(commands: Commands, shared: Shared) -> None:
 def _backup(options: argparse.Namespace) -> int:
     import time
 
-    from etcdtui.cli import prometheus
+    from etcdtui.cli.backup import prometheus
 
     failed = prometheus.failed(vars(options).get("cluster", ""), time.time())
     with prometheus.MetricsFile(options.metrics_file, failed) as metrics:
@@ -116,7 +116,7 @@ def backup(
 ) -> int:
     """Exit codes 0: verified and in every location; 1: verified, but a later
     step failed; 2: no verified backup."""
-    from etcdtui.cli import prometheus
+    from etcdtui.cli.backup import prometheus
     from etcdtui.monitoring.readiness import places_listed
     from etcdtui.procedures.backup.plan import BackupRequest, find_store_problems
 
@@ -145,8 +145,8 @@ def backup(
 def backups(config: ClusterConfig, *, as_json: bool, metrics: Path | None) -> int:
     """Exit codes 0: the last verified backup is recent and off the cluster; 1: it is not; 3: an
     unreachable location may have one."""
-    from etcdtui.cli import backups_text as listing
-    from etcdtui.cli import prometheus
+    from etcdtui.cli.backup import backups_text as listing
+    from etcdtui.cli.backup import prometheus
     from etcdtui.model.backups.locations import LocationKind
     from etcdtui.model.cluster.backup_inventory import last_proven
 
@@ -173,7 +173,7 @@ def backups(config: ClusterConfig, *, as_json: bool, metrics: Path | None) -> in
 def prune(config: ClusterConfig, *, yes: bool, as_json: bool) -> int:
     """Exit codes 0: everything that may be removed is; 1: something may be removed, but --yes is missing; 2:
     a removal failed, or a location with a rule could not be listed."""
-    from etcdtui.cli import backups_text as listing
+    from etcdtui.cli.backup import backups_text as listing
     from etcdtui.cli.headless import Console, run
     from etcdtui.procedures.backup.prune_plan import PruneRequest
     from etcdtui.procedures.backup.prune_steps import rules_of

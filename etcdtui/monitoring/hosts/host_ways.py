@@ -10,9 +10,9 @@ from etcdtui.config.clusters import ClusterConfig, Host, SshOptions
 from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.command_log import CommandLog, LoggedRunner
-from etcdtui.monitoring.connections import ApiWay, Connect, is_local
-from etcdtui.monitoring.discovery import loopback
-from etcdtui.monitoring.host_way import HostWay, Node
+from etcdtui.monitoring.hosts.connections import ApiWay, Connect, is_local
+from etcdtui.monitoring.hosts.discovery import loopback
+from etcdtui.monitoring.hosts.host_way import HostWay, Node
 from etcdtui.openshift import etcd_pod
 from etcdtui.remote.kubernetes.node_runner import NodeRunner
 from etcdtui.remote.runner import Runner

@@ -12,10 +12,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from etcdtui.cli import verify_text
+from etcdtui.cli.backup import verify_text
+from etcdtui.cli.backup.verify_text import Verified
 from etcdtui.cli.cluster import backup_folders, cluster_config
 from etcdtui.cli.options import Commands, Shared
-from etcdtui.cli.verify_text import Verified
 from etcdtui.errors import EtcdTuiError
 from etcdtui.terminal_output import Ticker
 from etcdtui.text import clean, size

@@ -22,7 +22,7 @@ from etcdtui.terminal_output import say
 from etcdtui.text import clean, listed
 
 if TYPE_CHECKING:
-    from etcdtui.cli import prometheus
+    from etcdtui.cli.backup import prometheus
     from etcdtui.procedures.backup.rehearsal import Rehearsed, Tell
 
 RESTORED, NOT, COULD_NOT = 0, 1, 2
@@ -52,7 +52,7 @@ def register(commands: Commands, shared: Shared) -> None:
 
 
 def _run(options: argparse.Namespace) -> int:
-    from etcdtui.cli import prometheus
+    from etcdtui.cli.backup import prometheus
 
     failed = prometheus.not_rehearsed(vars(options).get("cluster", ""))
     with prometheus.MetricsFile(options.metrics_file, failed) as metrics:
@@ -84,7 +84,7 @@ def rehearse(
     Raises ConfigError if there is no such backup on this machine.
     """
     from etcdtui.children import etcd_binaries as binaries
-    from etcdtui.cli import prometheus
+    from etcdtui.cli.backup import prometheus
     from etcdtui.procedures.backup import rehearsal
 
     done: list[Rehearsed] = []

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 
 from etcdtui.config.clusters import ClusterConfig, Host
-from etcdtui.monitoring.discovery import Identity, KnownHost, found_host, identity_of, loopback, twins
+from etcdtui.monitoring.hosts.discovery import Identity, KnownHost, found_host, identity_of, loopback, twins
 from etcdtui.openshift.host.host_output import HostAccess
 
 

@@ -1,0 +1,1 @@
+"""Commands for backups: take, list, prune, fetch, verify and rehearse."""
