@@ -32,9 +32,11 @@ from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.stores.factory import open_backup_locations
 
 if TYPE_CHECKING:
+    from contextlib import AbstractContextManager
+
+    from etcdtui.etcd.snapshot.contents import Contents
     from etcdtui.model.cluster.probe import Probe
     from etcdtui.model.space import Space
-    from etcdtui.monitoring.live_keys import LiveKeys
     from etcdtui.remote.kubernetes.api import Api
 
 HEALTH_TIMEOUT = 30.0  # seconds
@@ -188,17 +190,19 @@ class Cluster:
         said = "\n".join(part for part in (done.out().rstrip(), done.err().rstrip()) if part)
         return query_host.host, "\n".join(article_lines(layout)), f"{said}\nexit {done.status}"
 
-    def live_keys(self, cancelled: Callable[[], bool]) -> LiveKeys:
-        """Iterates over the keys of the running cluster, reading page by page. Raises Unreachable."""
-        from etcdtui.monitoring.live_keys import live_keys
+    def open_contents(
+        self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool]
+    ) -> AbstractContextManager[Contents]:
+        """The keys of the running cluster. Blocks; raises as ``open_live``."""
+        from etcdtui.monitoring.live_snapshot import open_live
 
-        return live_keys(self._selector.chosen(), self.view(), cancelled)
+        return open_live(self._selector.chosen(), self.view(), progress, cancelled)
 
     def measure_space(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool]
     ) -> Space:
         """What fills the database. Blocks; raises as ``measure_live``."""
-        from etcdtui.monitoring.live_space import measure_live
+        from etcdtui.monitoring.live_snapshot import measure_live
 
         return measure_live(self._selector.chosen(), self.view(), progress, cancelled)
 

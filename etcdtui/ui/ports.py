@@ -12,6 +12,7 @@ from etcdtui.model.findings.finding import Finding
 from etcdtui.procedures.engine.procedure import Event, Procedure, StepChanged, UserAnswer
 
 if TYPE_CHECKING:
+    from contextlib import AbstractContextManager
     from pathlib import Path
 
     from etcdtui.model.cluster.key_hashes import Comparison
@@ -52,8 +53,10 @@ class ClusterPort(Protocol):
     def canonical_health(self) -> tuple[str, str, str]:
         """Host, the command lines as typed by hand, and their raw output. Blocks."""
 
-    def live_keys(self, cancelled: Callable[[], bool], /) -> LiveKeys:
-        """Iterates over the keys of the running cluster, reading page by page. Raises Unreachable."""
+    def open_contents(
+        self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool], /
+    ) -> AbstractContextManager[LiveKeys]:
+        """The keys of the running cluster. Blocks."""
 
     def measure_space(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool], /

@@ -103,8 +103,8 @@ class Guided:
 
 def keys_of(watch: Watched) -> set[tuple[bytes, int]]:
     """All keys with their last change, except leases that the cluster renews constantly."""
-    found = watch.cluster.live_keys(lambda: False)
-    return {(one.key, one.revision) for one in found if b"/leases/" not in one.key}
+    with watch.cluster.open_contents(lambda *_: None, lambda: False) as contents:
+        return {(one.key, one.revision[0]) for one in contents.live() if b"/leases/" not in one.key}
 
 
 def looks_dead(watch: Watched, member: int) -> bool:

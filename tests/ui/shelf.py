@@ -4,6 +4,7 @@ are real files, others only listings."""
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -11,8 +12,7 @@ from pathlib import Path
 from fakes import NOW, FakeCluster, healthy
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.etcd.key_pages import LiveKey
-from etcdtui.etcd.snapshot.contents import Contents
+from etcdtui.etcd.snapshot.contents import Contents, Entry
 from etcdtui.etcd.snapshot.verify import prove
 from etcdtui.model.backups.host_files import BackupSet, FoundFile
 from etcdtui.model.backups.locations import HERE, BackupCopy, Location, LocationKind, LocationView
@@ -117,21 +117,14 @@ def truthful(view: ClusterView, stamp: str) -> ClusterView:
 class Keys:
     """Keys of the running cluster."""
 
-    keys: list[LiveKey]
+    keys: list[Entry]
     error: EtcdTuiError | None = None
-    revision: int = 18_442_107
-    read: int = 0
 
-    @property
-    def total(self) -> int:
-        return len(self.keys)
+    def live(self) -> Iterator[Entry]:
+        return iter(sorted(self.keys, key=lambda entry: entry.revision))
 
-    def __iter__(self) -> Iterator[LiveKey]:
-        if self.error is not None:
-            raise self.error
-        for key in self.keys:
-            self.read += 1
-            yield key
+    def find_last_revision(self) -> int:
+        return 18_442_107
 
 
 @dataclass
@@ -140,12 +133,14 @@ class ShelfCluster(FakeCluster):
 
     keys_now: Keys = field(default_factory=lambda: Keys([]))
 
-    def live_keys(self, cancelled: object) -> Keys:
+    def open_contents(self, progress: object, cancelled: object) -> nullcontext[Keys]:
         self.calls.append("live keys")
-        return self.keys_now
+        if self.keys_now.error is not None:
+            raise self.keys_now.error
+        return nullcontext(self.keys_now)
 
 
-def keys_in(path: Path) -> list[LiveKey]:
+def keys_in(path: Path) -> list[Entry]:
     """Keys of a cluster that has not changed since the snapshot."""
     with Contents(path) as contents:
-        return sorted(LiveKey(entry.key, entry.revision[0]) for entry in contents.live())
+        return list(contents.live())

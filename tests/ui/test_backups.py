@@ -14,8 +14,8 @@ from driving import Driven, driven
 from frames import assert_frame
 from shelf import NEW, OLD, Keys, ShelfCluster
 
-from etcdtui.errors import TimedOut
-from etcdtui.etcd.key_pages import Compacted, LiveKey
+from etcdtui.errors import NotAllowed, TimedOut
+from etcdtui.etcd.snapshot.contents import Entry
 from etcdtui.model.backups.host_files import BackupSet, FoundFile
 from etcdtui.model.backups.locations import HERE, BackupCopy, Location, LocationKind, LocationView
 from etcdtui.model.backups.verification import Check, Outcome
@@ -46,8 +46,12 @@ def view(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> ClusterView:
 def cluster_now(*, error: Exception | None = None) -> ShelfCluster:
     """One that has changed since the backup."""
     keys = shelf.keys_in(snapshot(NEW))
-    now = [LiveKey(k.key, k.revision + 20) if k.key == WEB.encode() else k for k in keys if k.key != b"plain"]
-    told = Keys([*now, LiveKey(b"/kubernetes.io/pods/prod/web-1", 30)], error)  # type: ignore[arg-type]
+    now = [
+        Entry(k.key, (k.revision[0] + 20, 0), 1) if k.key == WEB.encode() else k
+        for k in keys
+        if k.key != b"plain"
+    ]
+    told = Keys([*now, Entry(b"/kubernetes.io/pods/prod/web-1", (30, 0), 1)], error)  # type: ignore[arg-type]
     return ShelfCluster(fakes.healthy(), keys_now=told)
 
 
@@ -426,7 +430,7 @@ async def test_two_backups_the_older_one_first(view: ClusterView) -> None:
 @pytest.mark.parametrize(
     ("error", "said"),
     [
-        (Compacted(18_442_107), "compacted revision 18442107 away while its keys were listed"),
+        (NotAllowed("No snapshot is sent.", "Compare two backups."), "Compare two backups."),
         (
             TimedOut("https://10.0.0.2:2379 gave no answer for 15 s. [/red]\x1b[2J"),
             "gave no answer for 15 s. [/red]",
@@ -537,7 +541,9 @@ async def test_nasty_names(size: tuple[int, int]) -> None:
 
 async def test_nasty_keys_in_a_comparison(view: ClusterView) -> None:
     cluster = cluster_now()
-    cluster.keys_now.keys += [LiveKey(f"/registry/pods/{bad}/{bad}".encode(), 40) for bad in fakes.NASTY]
+    cluster.keys_now.keys += [
+        Entry(f"/registry/pods/{bad}/{bad}".encode(), (40, n), 1) for n, bad in enumerate(fakes.NASTY)
+    ]
     async with driven(view, cluster=cluster) as it:
         await to_backup(it, NEW)
         await it.press("c", "enter")

@@ -61,7 +61,7 @@ AFTER_THE_FIRST_FRAME = (
     *("paramiko", "kubernetes", "humanize", "crc32c", "wsproto", "plotext"),
     *("etcdtui.cli.backup.backups", "etcdtui.etcd.snapshot", "etcdtui.model.findings.all_rules"),
     *("etcdtui.model.diagnosis", "etcdtui.openshift.csrs", "etcdtui.procedures.journal.migration"),
-    *("etcdtui.monitoring.live_keys", "etcdtui.procedures.engine.engine", "etcdtui.procedures.registry"),
+    *("etcdtui.monitoring.live_snapshot", "etcdtui.procedures.engine.engine", "etcdtui.procedures.registry"),
 )
 
 

@@ -106,6 +106,10 @@ class Contents:
         inline = len(self._inline.keys) if self._inline is not None else 0
         return inline + sum(self._file.header(number).elements for number in self._pages)
 
+    def find_last_revision(self) -> int:
+        """Of the last change, also if that was a deletion; 0 without any."""
+        return next((revision(max(page.keys))[0] for page in self.backwards() if page.keys), 0)
+
     def _read(self, numbers: Sequence[int]) -> Iterator[Leaf]:
         """Parse pages of keys in order, plain ones together."""
         self.read += len(numbers)

@@ -1,11 +1,8 @@
-"""Compares two snapshots, or a snapshot and a running cluster, by keys and with limited memory.
+"""Compares two snapshots by keys and with limited memory.
 
 With a common history a revision is the same write in both. Both lists are sorted by revision and walked in
 parallel; only entries missing in one of them are kept. Without a common history these are all entries, so
 their number is limited by ``MOST``.
-
-A running cluster lists its keys by name, with only the main part of the revision. So there the comparison
-keeps one number of eight bytes for each key of the snapshot.
 """
 
 from __future__ import annotations
@@ -15,7 +12,6 @@ from pathlib import Path
 from typing import Final
 
 from etcdtui.errors import NotAllowed
-from etcdtui.etcd.key_pages import LiveKey
 from etcdtui.etcd.snapshot.contents import Contents, Entry
 from etcdtui.model.backups.contents import Change, Comparison
 from etcdtui.refusals import Refusal
@@ -49,29 +45,6 @@ def compare_entries(before: Iterable[Entry], after: Iterable[Entry], most: int =
         if new is not None:
             came[new.key] = new.revision
         _bounded(gone, came, most)
-    return _comparison(gone, came, unchanged)
-
-
-def compare_live(before: Contents, now: Iterable[LiveKey], most: int = MOST) -> Comparison:
-    """Differences between the snapshot and the present keys ``now``. Raises like
-    ``compare``, and the errors of ``now``."""
-    # Python's 64-bit hash: among a million keys a collision has a probability of 3e-8.
-    stored = {hash((entry.key, entry.revision[0])) for entry in before.live()}
-    gone: dict[bytes, tuple[int, int]] = {}
-    came: dict[bytes, tuple[int, int]] = {}
-    unchanged = 0
-    for present in now:
-        mark = hash((present.key, present.revision))
-        if mark in stored:
-            stored.remove(mark)
-            unchanged += 1
-        else:
-            came[present.key] = (present.revision, 0)
-            _bounded(gone, came, most)
-    for entry in before.live() if stored else ():
-        if hash((entry.key, entry.revision[0])) in stored:
-            gone[entry.key] = entry.revision
-            _bounded(gone, came, most)
     return _comparison(gone, came, unchanged)
 
 

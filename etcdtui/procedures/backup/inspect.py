@@ -4,16 +4,16 @@ its progress, and can be cancelled."""
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
 from etcdtui.errors import Cancelled, EtcdTuiError, NotAllowed
 from etcdtui.etcd import cluster_version
-from etcdtui.etcd.key_pages import LiveKey
 from etcdtui.etcd.snapshot.contents import Contents, Entry
-from etcdtui.etcd.snapshot.diff import compare_entries, compare_live
+from etcdtui.etcd.snapshot.diff import compare_entries
 from etcdtui.etcd.snapshot.stored_value import fields_of
 from etcdtui.etcd.snapshot.verify import prove
 from etcdtui.etcd.snapshot.verify_resources import prove_resources
@@ -54,16 +54,13 @@ class ReadProgress:
 
 
 class LiveKeys(Protocol):
-    """The keys of a running cluster at one revision; revision and total are 0 before the first key."""
+    """The keys of a running cluster at one revision, as ``Contents`` gives them."""
 
-    @property
-    def revision(self) -> int: ...
-    @property
-    def total(self) -> int: ...
-    @property
-    def read(self) -> int: ...
+    def live(self) -> Iterator[Entry]: ...
+    def find_last_revision(self) -> int: ...
 
-    def __iter__(self) -> Iterator[LiveKey]: ...
+
+OpenLive = Callable[[Callable[[str, int, int], None], Callable[[], bool]], AbstractContextManager[LiveKeys]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -176,21 +173,11 @@ def compare(before: Backup, after: Backup, look: ReadProgress) -> Differences:
         return differences(compare_entries(old.live(), new.live()))
 
 
-def compare_with_live(before: Backup, live: LiveKeys, look: ReadProgress) -> Differences:
-    """Differences between a local backup and the running cluster.
-
-    Raises as ``compare``, Compacted, and the errors of the connection to etcd.
-    """
-
-    def told() -> Iterable[LiveKey]:
-        for key in live:
-            if live.read and look.done != live.read:
-                look.at("the keys of the cluster", live.read, live.total)
-            yield key
-
-    with _opened(before, look, PASSES) as old:
-        found = differences(compare_live(old, told()))
-        return replace(found, revision=live.revision)
+def compare_with_live(before: Backup, open_live: OpenLive, look: ReadProgress) -> Differences:
+    """Differences between a local backup and the running cluster. Raises as ``compare`` and ``open_live``."""
+    with _opened(before, look, PASSES) as old, open_live(look.at, look.stopped) as now:
+        found = differences(compare_entries(old.live(), now.live()))
+        return replace(found, revision=now.find_last_revision())
 
 
 def search(

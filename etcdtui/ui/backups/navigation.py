@@ -93,7 +93,7 @@ class BackupActions(BaseApp):
         cluster = self.cluster
 
         def call(look: ReadProgress) -> Differences:
-            return compare_with_live(before, cluster.live_keys(look.stopped), look)
+            return compare_with_live(before, cluster.open_contents, look)
 
         after = f"{clean(cluster.name, 60)} as it is now"
         self.push_screen(CompareScreen(when(before), after, call, note))

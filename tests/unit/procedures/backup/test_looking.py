@@ -2,20 +2,13 @@
 
 from __future__ import annotations
 
-import base64
-import json
-from collections.abc import Iterator
-from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
 
-from etcdtui.errors import Cancelled, NotAllowed, UnexpectedOutput
-from etcdtui.etcd.commands import ClientAccess
-from etcdtui.etcd.gateway_api import GatewayError
-from etcdtui.etcd.http1 import Response
-from etcdtui.etcd.key_pages import Compacted, LiveKey, page_argv, page_request, parse_page
+from etcdtui.errors import Cancelled, NotAllowed
 from etcdtui.etcd.snapshot.contents import Contents
+from etcdtui.etcd.snapshot.verify import prove
 from etcdtui.model.backups.contents import Change, Comparison
 from etcdtui.model.backups.diff import What, differences, filtered, groups
 from etcdtui.model.backups.locations import Backup
@@ -28,8 +21,9 @@ from etcdtui.procedures.backup.inspect import (
     copy_here,
     prove_again,
     search,
+    snapshot_here,
 )
-from tests.recorded import NASTY, VERSIONS
+from tests.recorded import VERSIONS
 from tests.shelved import encrypted, on_host, shelved
 from tests.snapshotfiles import REAL
 
@@ -95,24 +89,6 @@ def test_stopped(backup: Backup) -> None:
         search([backup], "deployment prod/web", look, lambda found: None)
 
 
-@dataclass
-class Keys:
-    """Keys of a running cluster."""
-
-    keys: list[LiveKey]
-    revision: int = 99
-    read: int = 0
-
-    @property
-    def total(self) -> int:
-        return len(self.keys)
-
-    def __iter__(self) -> Iterator[LiveKey]:
-        for key in self.keys:
-            self.read += 1
-            yield key
-
-
 class Noted(ReadProgress):
     """Remembers everything it was told."""
 
@@ -129,23 +105,11 @@ def test_two_compared_and_one_with_the_cluster(tmp_path: Path, backup: Backup) -
     other = shelved(tmp_path, "2026-11-24_020000", OLD)
     found = compare(backup, other, ReadProgress())
     assert found.found == () and found.unchanged == 74
-    copy = copy_here(backup)
-    assert copy is not None and copy.set.snapshot is not None
-    with Contents(Path(copy.set.directory) / copy.set.snapshot.name) as opened:
-        keys = [LiveKey(entry.key, entry.revision[0]) for entry in opened.live()]
-    same = compare_with_live(backup, Keys(sorted(keys)), ReadProgress())
-    assert (same.found, same.unchanged, same.revision) == ((), 74, 99)
-    web = next(key for key in keys if key.key.endswith(b"deployments/prod/web"))
-    plain = next(key for key in keys if key.key == b"plain")
-    now = [*(key for key in keys if key not in (web, plain)), LiveKey(web.key, 90), LiveKey(b"/x/y", 91)]
-    look = Noted()
-    found = compare_with_live(backup, Keys(now), look)
-    assert [(d.what, d.change.key) for d in found.found] == [
-        (What.ADDED, "/x/y"),
-        (What.CHANGED, web.key.decode()),
-        (What.REMOVED, "plain"),
-    ]
-    assert ("the keys of the cluster", 74, 74) in look.told
+    look, path = Noted(), snapshot_here(other)
+    same = compare_with_live(backup, lambda progress, cancelled: Contents(path), look)
+    facts = prove(path).facts
+    assert facts and (same.found, same.unchanged, same.revision) == ((), 74, facts.last_revision)
+    assert any(done for _, done, _ in look.told)
 
 
 def test_an_object_in_all_backups_that_are_here(tmp_path: Path, backup: Backup) -> None:
@@ -177,37 +141,3 @@ def test_differences_are_counted_by_namespace_and_kind() -> None:
     ]
     assert [d.change.key for d in filtered(found.found, " PROD/B ")] == ["/registry/pods/prod/b"]
     assert filtered(found.found, "") is found.found
-
-
-def page(**answer: object) -> Response:
-    return Response(200, (), json.dumps(answer).encode())
-
-
-def test_pages_of_keys() -> None:
-    body = json.loads(page_request(b"a\0", 10, 7).body or b"")
-    assert body["keys_only"] and body["serializable"] and body["revision"] == "7"
-    key = base64.b64encode(b"/a").decode()
-    told = parse_page(
-        page(header={"revision": "9"}, kvs=[{"key": key, "mod_revision": "4"}], count="3", more=True)
-    )
-    assert (told.revision, told.keys, told.count, told.more) == (9, (LiveKey(b"/a", 4),), 3, True)
-    assert parse_page(page(header={"revision": "9"})).keys == ()
-    gone = {"error": "etcdserver: mvcc: required revision has been compacted", "code": 11}
-    with pytest.raises(Compacted, match="compacted revision 7 away"):
-        parse_page(Response(400, (), json.dumps(gone).encode()), 7)
-    with pytest.raises(GatewayError):
-        parse_page(Response(503, (), b'{"error": "etcdserver: no leader", "code": 14}'), 7)
-
-
-@pytest.mark.parametrize("word", NASTY)
-def test_pages_that_are_none(word: str) -> None:
-    for rows in (word + "!", [word], [{"key": word + "!"}], [{"mod_revision": word + "!"}]):
-        with pytest.raises(UnexpectedOutput):
-            parse_page(page(header={}, kvs=rows))
-
-
-def test_keys_that_no_command_can_be_given() -> None:
-    assert page_argv(ClientAccess(), "u", b"-x", 5)[-2:] == ("--", "-x")
-    for key in (b"a\0b", b"\xff"):
-        with pytest.raises(NotAllowed, match="no command can be given that key"):
-            page_argv(ClientAccess(), "u", key, 5)

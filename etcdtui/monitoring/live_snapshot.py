@@ -1,4 +1,4 @@
-"""Measures the running cluster by a snapshot of a follower, which is read here.
+"""Reads the data of the running cluster by a snapshot of a follower, which is held here meanwhile.
 
 etcd only copies its file for that, as for a backup, and nothing is written on a host, so it works under
 NOSPACE. Listing the keys instead would make etcd load every value. The snapshot holds secrets: it goes into a
@@ -10,11 +10,12 @@ from __future__ import annotations
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator
-from contextlib import closing
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 from etcdtui.errors import Cancelled, NotAllowed, Unreachable
 from etcdtui.etcd.gateway_api import json_of
+from etcdtui.etcd.snapshot.contents import Contents
 from etcdtui.etcd.snapshot.space import measure_space
 from etcdtui.etcd.snapshot_stream import REQUEST, decode_snapshot
 from etcdtui.local_files import faults
@@ -29,24 +30,44 @@ from etcdtui.text import size
 PATIENCE = 10.0  # seconds without a byte
 ROOM = 64 << 20  # bytes that stay free on this machine
 SNAPSHOT, KEYS = "the snapshot", "the keys"
-_BY_BACKUP = "Measure a backup instead: etcdtui space BACKUP"
+
+Progress = Callable[[str, int, int], None]
+"""Receives what is read, and how much of it."""
 
 
 def measure_live(
-    query_host: QueryHost,
-    view: ClusterView,
-    progress: Callable[[str, int, int], None],
-    cancelled: Callable[[], bool],
+    query_host: QueryHost, view: ClusterView, progress: Progress, cancelled: Callable[[], bool]
 ) -> Space:
-    """``progress`` receives what is read, and how much of it. Raises NotAllowed, Cancelled, LocalFault, and
-    the errors of the connection to etcd."""
+    """Raises NotAllowed, Cancelled, LocalFault, and the errors of the connection to etcd."""
+    instead = "Measure a backup instead: etcdtui space BACKUP"
+    with _hold_snapshot(query_host, view, progress, cancelled, instead) as path:
+        return measure_space(path, lambda done, total: progress(KEYS, done, total), cancelled)
+
+
+@contextmanager
+def open_live(
+    query_host: QueryHost, view: ClusterView, progress: Progress, cancelled: Callable[[], bool]
+) -> Iterator[Contents]:
+    """Raises as ``measure_live``."""
+    instead = "Compare it with a newer backup instead."
+    with (
+        _hold_snapshot(query_host, view, progress, cancelled, instead) as path,
+        Contents(path, cancelled=cancelled) as contents,
+    ):
+        yield contents
+
+
+@contextmanager
+def _hold_snapshot(
+    query_host: QueryHost, view: ClusterView, progress: Progress, cancelled: Callable[[], bool], instead: str
+) -> Iterator[Path]:
     endpoint = view.best_endpoint()
     if endpoint is None or endpoint.status.value is None:
-        raise Unreachable(f"No member of {view.name} responds, so it cannot be measured.", _BY_BACKUP)
+        raise Unreachable(f"No member of {view.name} responds, so its data cannot be read.", instead)
     if endpoint.way is Transport.ETCDCTL or not query_host.access.can_pipe:
         raise NotAllowed(
             f"etcd's HTTP gateway cannot be used from {query_host.host}, and only it sends a snapshot.",
-            _BY_BACKUP,
+            instead,
             code=Refusal.NO_ACCESS,
         )
     expected = endpoint.status.value.db_size
@@ -57,8 +78,7 @@ def measure_live(
                 file.write(piece)
                 progress(SNAPSHOT, file.tell(), expected)
         file.flush()
-        path = Path(f"/dev/fd/{file.fileno()}")
-        return measure_space(path, lambda done, total: progress(KEYS, done, total), cancelled)
+        yield Path(f"/dev/fd/{file.fileno()}")
 
 
 def _check_room(needed: int) -> None:
@@ -74,7 +94,7 @@ def _check_room(needed: int) -> None:
 def _download(pipe: GatewayPipe, cancelled: Callable[[], bool]) -> Iterator[bytes]:
     for part in pipe.download(REQUEST, PATIENCE):
         if cancelled():
-            raise Cancelled("The measuring was stopped.")
+            raise Cancelled("The snapshot was stopped.")
         if part.status != 200:
             json_of(part, "the request for a snapshot")  # raises etcd's reason
         yield part.body
