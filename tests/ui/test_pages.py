@@ -130,17 +130,11 @@ async def test_the_cursor_stays_on_the_member_that_a_key_was_used_for() -> None:
         assert "▸ masternode3" in it.text, "the next key is meant for it, too"
 
 
-async def test_the_cursor_goes_from_a_healthy_member_to_one_that_fails() -> None:
-    """There “enter: diagnose masternode3” would else open another one."""
+async def test_the_cursor_stays_where_it_was_put_when_another_member_fails() -> None:
     async with driven() as it:
         await it.press("j")
-        await it.look(fakes.healthy())
+        await it.look(fakes.one_down())
         assert "▸ masternode2" in it.text
-        await it.look(fakes.one_down())
-        assert "▸ masternode3" in it.text
-        await it.press("g")
-        await it.look(fakes.one_down())
-        assert "▸ masternode1" in it.text, "once, not again and again"
 
 
 async def test_the_pane_that_is_read_stays_when_more_goes_wrong() -> None:
@@ -164,7 +158,6 @@ async def test_a_key_that_a_finding_names_works_on_its_page() -> None:
 
 async def test_the_cursor_does_not_move_when_a_member_recovers() -> None:
     async with driven() as it:
-        await it.press("j")
         await it.look(fakes.one_down())
         await it.look(fakes.healthy())
         assert "▸ masternode3" in it.text

@@ -14,7 +14,8 @@ from etcdtui.text import age
 
 SLOW_READ = 0.1  # seconds; etcd logs "apply request took too long" from 100 ms
 LAGGING = 1000  # raft entries behind the leader above which a member has not caught up
-RECENT = 5  # samples
+RECENT, FEWEST = 5, 3  # samples of a median
+CALM = 10  # quick samples in a row that end even a long slow time
 
 
 class MemberState(StrEnum):
@@ -115,15 +116,26 @@ def _dated(view: ClusterView, rows: list[MemberHealth]) -> list[MemberHealth]:
 
 
 def is_slow(series: LatencySeries) -> bool:
-    """Whether the median of the last samples exceeds the limit; a single slow response does not count. After
-    a longer slow time it takes three quick ones in a row to end it, so that the state does not flap."""
-    still = any(s is not None and s > SLOW_READ for s in series.samples[-3:])
-    return _is_mostly_slow(series, RECENT) or (still and _is_mostly_slow(series, 3 * RECENT))
+    """A slow time begins when the median of the last samples exceeds the limit, and ends after as many quick
+    ones in a row as it had slow ones: a process that is short of CPU often answers in time."""
+    samples = series.samples
+    if not any(one is not None and one > SLOW_READ for one in samples[-CALM:]):
+        return False
+    slow = quick = 0
+    for end, sample in enumerate(samples, 1):
+        if sample is None or sample <= SLOW_READ:
+            quick += 1
+            slow = 0 if quick >= min(slow, CALM) else slow
+        elif slow:
+            slow, quick = slow + 1, 0
+        elif _is_mostly_slow(samples[:end][-RECENT:]):
+            slow, quick = FEWEST, 0
+    return slow > 0
 
 
-def _is_mostly_slow(series: LatencySeries, last: int) -> bool:
-    recent = [s for s in series.samples[-last:] if s is not None]
-    return len(recent) >= 3 and (percentile(recent, 0.5) or 0.0) > SLOW_READ
+def _is_mostly_slow(samples: tuple[float | None, ...]) -> bool:
+    answered = [one for one in samples if one is not None]
+    return len(answered) >= FEWEST and (percentile(answered, 0.5) or 0.0) > SLOW_READ
 
 
 def _leader(view: ClusterView) -> EndpointView | None:

@@ -20,7 +20,6 @@ from etcdtui.ui.screen_state import Mark
 from etcdtui.ui.widgets.table import CURSOR, Column, Table
 
 COMFORT = 18  # preferred width of a name, in cells
-FAILED = 3  # highest urgency value of a member that does not vote
 
 
 class MembersPane(Table[MemberHealth]):
@@ -37,7 +36,6 @@ class MembersPane(Table[MemberHealth]):
         self._api_age = ""  # age of outdated API data
         self._short: dict[str, str] = {}
         self._moved = False  # the user has chosen the row
-        self._failed: set[str] = set()  # keys of the rows that had failed at the last update
         columns: list[Column[MemberHealth]] = [
             Column("NAME", self._name_cell, lambda r: r.member.label, least=8, comfort=COMFORT),
             Column("STATE", self._state_cell, lambda r: list(MemberState).index(r.state), most=24),
@@ -68,12 +66,9 @@ class MembersPane(Table[MemberHealth]):
         self.empty = clean(problem.message) if problem else "No member list yet."
         turned = [mark.member_id for mark in marks] != [mark.member_id for mark in self._marks]
         self._marks = marks
-        failed = {self.row_key(row) for row in health.members if _urgency(row) <= FAILED}
-        # "enter: diagnose …" in the findings is about a member that has just failed.
-        new_failure = bool(failed - self._failed) and self.cursor_key not in failed
-        self._failed = failed
-        worst = min(health.members, key=_urgency, default=None)
-        if worst is not None and (new_failure or not self._moved) and not marks:
+        if health.members and not self._moved and not marks:
+            # Among equals it stays, so that a key meets the member that was just seen.
+            worst = min(health.members, key=lambda row: (_urgency(row), self.row_key(row) != self.cursor_key))
             self.point_at(self.row_key(worst))
         self.set_rows(health.members)
         if turned:

@@ -138,9 +138,16 @@ def test_leader_changes_of_one_member_are_not_the_clusters() -> None:
     assert list_alerts(elect(1, 20, age=90)) == []
 
 
-def test_member_stays_slow_until_three_reads_in_a_row_are_quick() -> None:
-    assert is_slow(LatencySeries((*LATE.samples, *LATE.samples, 0.001, 0.001, 0.2, 0.001)))
-    assert not is_slow(LatencySeries((*LATE.samples, *LATE.samples, 0.001, 0.001, 0.001)))
+def test_member_stays_slow_for_as_many_quick_reads_as_were_slow_and_at_most_ten() -> None:
+    for slow, quick in ((3, 3), (6, 6), (60, 10)):
+        assert is_slow(LatencySeries((0.2,) * slow + (0.001,) * (quick - 1)))
+        assert not is_slow(LatencySeries((0.2,) * slow + (0.001,) * quick))
+
+
+def test_state_does_not_flap_when_every_other_read_is_quick() -> None:
+    seen = (4, 7, 218, 27, 227, 30, 236, 41, 246, 53, 250, 58, 271, 78, 281, 118, 308, 7, 172, 4, 200, 10, 22)
+    states = [is_slow(LatencySeries(tuple(ms / 1000 for ms in seen[:end]))) for end in range(len(seen) + 1)]
+    assert states == [False] * 7 + [True] * 17
 
 
 @pytest.mark.parametrize(
