@@ -8,6 +8,7 @@ from typing import Any
 from etcdtui.errors import NotFound, Unreachable
 from etcdtui.etcd.log_signatures import recognise
 from etcdtui.model.advice.surviving_data import Position
+from etcdtui.model.cluster.latency import LatencySeries
 from etcdtui.model.cluster.platform import (
     OPERATORS,
     DiskSpace,
@@ -42,6 +43,7 @@ RUNS = ContainerSeen("4f2a", "running", process="S", started=NOW - 9000)
 FINE = HostSeen("", "", 0.0, True, "/m", True, (RUNS,), "active")
 STOPPED = replace(RUNS, state="exited", exit_code=0)
 SILENT = Problem(Fault.SILENT, "No answer.")
+LATE = LatencySeries((0.3,) * 6)
 LEARNER = member(9, name="", client_urls=(), learner=True)
 
 
@@ -117,7 +119,8 @@ UPDATES = (
 
 @dataclass(frozen=True)
 class Situation:
-    """Keys of the tables above; masternode1 has no trouble. ``learner``: one that never started."""
+    """Keys of the tables above; masternode1 leads, and has no trouble unless it is ``slow``. ``learner``: one
+    that never started."""
 
     second: str = "none"
     third: str = "none"
@@ -125,6 +128,7 @@ class Situation:
     update: str = "none"
     reach: Reach = Reach.SSH
     learner: bool = False
+    slow: tuple[int, ...] = ()  # members that answer late
 
     @property
     def troubles(self) -> dict[int, Trouble]:
@@ -159,9 +163,10 @@ class TroubledWorld(FakeWorld):
             return replace(failed, status=replace(failed.status, since=NOW - 600))
         if not self.situation.quorum:
             return leaderless(number)
-        return endpoint(
+        found = endpoint(
             number, status=Reading(status(number, errors=ALARMS[self.situation.alarm]), NOW - 0.5)
         )
+        return replace(found, serializable=LATE, diskless=LATE) if number in self.situation.slow else found
 
     def _build_host(self, number: int, trouble: Trouble) -> HostView:
         found = host(number, reach=self.reach)

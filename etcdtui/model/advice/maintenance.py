@@ -11,7 +11,6 @@ from dataclasses import dataclass, replace
 
 from etcdtui.model.advice.departures import departures
 from etcdtui.model.advice.member_return import AWAY, pod_ready, spare
-from etcdtui.model.advice.next_leader import heir
 from etcdtui.model.advice.next_step import advise_member, describe_trouble
 from etcdtui.model.advice.reasons import Reason, Weight, no, ok, warn
 from etcdtui.model.backups.locations import Backup
@@ -19,6 +18,7 @@ from etcdtui.model.cluster.backup_inventory import foreign_to, last_proven
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState, in_words, judge
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.member_state import LAGGING
+from etcdtui.model.cluster.next_leader import heir
 from etcdtui.model.cluster.platform import OPERATORS, ApiFacts
 from etcdtui.model.cluster.quorum import Quorum, quorum_of
 from etcdtui.model.cluster.topology import keeper

@@ -9,12 +9,14 @@ from functools import lru_cache
 from etcdtui.model.cluster.certificate_expiry import expiring
 from etcdtui.model.cluster.health import Level, judge
 from etcdtui.model.cluster.identity_key import IdentityKey
+from etcdtui.model.cluster.next_leader import find_quick_heir
 from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.cause_rules import clock, diagnose
 from etcdtui.model.diagnosis.causes import (
     NEED_SSH,
     REPAIRED_HERE,
+    SLOW_CAUSES,
     TREATMENTS,
     Advice,
     Case,
@@ -65,11 +67,12 @@ class Examination:
     complete: bool = True
     needs_ssh: bool = False  # its repair cannot be done through the API, the only way to its host
     member_id: int = 0
+    heir_id: int | None = None  # the member that takes over from a slow leader
 
     @property
     def repairable(self) -> bool:
         """Whether etcdtui can plan its repair."""
-        return self.cause in REPAIRED_HERE and not self.needs_ssh
+        return self.heir_id is not None or (self.cause in REPAIRED_HERE and not self.needs_ssh)
 
     @property
     def sentence(self) -> str:
@@ -105,7 +108,12 @@ def examine(view: ClusterView, member_id: int, probe: Probe) -> Examination:
         found = _still_asking(evidence)
     elif not probe.complete and found.sure is Sure.CERTAIN and found.cause is not Cause.UNSTARTED:
         found = replace(found, sure=Sure.LIKELY)  # outstanding results may disagree
-    return _examination(evidence, found)
+    seen = _examination(evidence, found)
+    if seen.cause in SLOW_CAUSES and (heir := find_quick_heir(view, row)):
+        how = f" ({WriteKey.LEADERSHIP.by_hand} {heir.member.hex_id})" if view.read_only else ""
+        step = f"Hand leadership over{how}. Then {seen.step[:1].lower()}{seen.step[1:]}"
+        return replace(seen, step=step, heir_id=heir.member.id)
+    return seen
 
 
 def get_diagnosis(view: ClusterView, member_id: int) -> Examination | None:

@@ -22,6 +22,7 @@ from etcdtui.model.findings import (
 )
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Rule, Severity
+from etcdtui.model.findings.slow_leader import offer_handover
 from etcdtui.text import clean
 
 RULES: tuple[Rule, ...] = (
@@ -51,7 +52,7 @@ def find(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
 def _apply(rule: Rule, view: ClusterView, health: ClusterHealth) -> list[Finding]:
     """A defect in one rule neither hides the other findings nor ends the program."""
     try:
-        return list(rule(view, health))
+        return [offer_handover(view, health, finding) for finding in rule(view, health)]
     except Exception as exc:
         name = getattr(rule, "__name__", "?").replace("_", " ")
         return [

@@ -13,9 +13,9 @@ from typing import ClassVar
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.model.advice.maintenance import MaintenanceVerdict, may_take_down, safe_to_take_one_down
 from etcdtui.model.advice.member_return import away, back, unhealthy_others
-from etcdtui.model.advice.next_leader import heir
 from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.cluster.health import MemberHealth, judge
+from etcdtui.model.cluster.next_leader import heir
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.procedures.engine.deferred import precheck

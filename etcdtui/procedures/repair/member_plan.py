@@ -17,6 +17,7 @@ from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.accept_steps import ask_to_accept, summarise
 from etcdtui.procedures.engine.debug_pods import opening
 from etcdtui.procedures.engine.procedure import Procedure, Step
+from etcdtui.procedures.member.leadership import LeadershipRequest
 from etcdtui.procedures.node_csrs.plan import CsrRequest
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.repair import member_checks as checks
@@ -74,6 +75,9 @@ class RepairRequest:
             way = advise_member(view, judge(view), row)
         if found.cause is Cause.QUOTA and _is_repair(way, member_id):
             return NospaceRequest().plan(context)
+        if found.heir_id is not None and _is_repair(way, member_id):
+            made = LeadershipRequest(found.heir_id).plan(context)
+            return replace(made, summary=(("Cause", found.trouble), *made.summary))
         if not _is_repair(way, member_id) or row.host is None:
             raise _refuse(view, found, way)
         repair = REPAIRS[found.cause]

@@ -46,6 +46,7 @@ def list_situations(third: str) -> list[Situation]:
         Situation("none", third, alarm, next(updates), reach) for alarm, reach in product(ALARMS, REACHES)
     ]
     alone += [Situation(third=third, alarm=alarm, learner=True) for alarm in ("none", "NOSPACE")]
+    alone += [Situation(third=third, alarm=alarm, slow=(1,)) for alarm in ("none", "NOSPACE")]
     seconds = list(TROUBLES)[1 : list(TROUBLES).index(third) + 1]
     settings = list(product(ALARMS, UPDATES, REACHES))
     return [*alone, *(Situation(second, third, *chance.choice(settings)) for second in seconds)]
@@ -200,6 +201,31 @@ def test_commands_agree_and_their_advice_ends_in_an_action_or_a_task(
 def test_finding_of_a_failed_member_names_its_cause(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     findings = Commands(Situation(third=name), monkeypatch).findings
     assert [one.cause for one in findings if one.code is Code.MEMBER_FAILED] == [TROUBLES[name].cause]
+
+
+@pytest.mark.parametrize(
+    ("situation", "heir"),
+    [
+        (Situation(slow=(1,)), 0xA2),
+        (Situation(slow=(1,), reach=Reach.API), 0xA2),
+        (Situation(slow=(1, 2)), 0xA3),
+        (Situation(slow=(1,), second="stopped"), 0xA3),
+        (Situation(slow=(1, 2), third="stopped"), None),
+        (Situation(slow=(1, 2, 3)), None),
+        (Situation(slow=(2,)), None),
+    ],
+)
+def test_slow_leader_hands_over_only_to_a_quick_member(
+    situation: Situation, heir: int | None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    commands, slow = Commands(situation, monkeypatch), 0xA0 + situation.slow[0]
+    offered = [one.way.kind for one in commands.findings if one.member_id == slow and one.way]
+    made = commands.plan(WayKind.REPAIR, slow)
+    if heir is None:
+        assert isinstance(made, NotAllowed) and made.way and WayKind.REPAIR not in (made.way.kind, *offered)
+    else:
+        assert isinstance(made, Procedure) and (made.kind, made.decided.move.to) == ("leadership", heir)
+        assert offered == [WayKind.REPAIR]
 
 
 def test_nospace_is_repaired_during_any_update(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -18,7 +18,6 @@ from etcdtui.model.advice import maintenance as maintenance_rules
 from etcdtui.model.advice import member_return
 from etcdtui.model.advice.maintenance import MaintenanceVerdict, may_take_down, safe_to_take_one_down
 from etcdtui.model.advice.member_return import back, unhealthy_others
-from etcdtui.model.advice.next_leader import heir
 from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.backups.host_files import FoundFile, join
 from etcdtui.model.backups.locations import HERE, BackupCopy, Location, LocationKind, LocationView
@@ -27,6 +26,7 @@ from etcdtui.model.backups.verification import Check, Outcome
 from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.latency import LatencySeries
 from etcdtui.model.cluster.lock import Lock
+from etcdtui.model.cluster.next_leader import heir
 from etcdtui.model.cluster.platform import ApiFacts, NodeFacts, NodeUpdate, OperatorFacts, PodFacts, PoolFacts
 from etcdtui.model.cluster.topology import tolerance
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView

@@ -1,0 +1,37 @@
+"""Which member should lead when the leader goes away, or is slow. Pure."""
+
+from __future__ import annotations
+
+from etcdtui.model.cluster.health import MemberHealth, MemberState, judge
+from etcdtui.model.cluster.member_state import LAGGING
+from etcdtui.model.cluster.slowness import get_metrics, has_slow_flushes, is_starved
+from etcdtui.model.cluster.view import ClusterView
+
+
+def heir(view: ClusterView, member_id: int) -> MemberHealth | None:
+    """The follower to which the leadership is best moved: not slow, quick, close behind."""
+
+    def rank(row: MemberHealth) -> tuple[bool, float, int, str]:
+        median = row.endpoint.linearizable.percentile(0.5) if row.endpoint else None
+        return (
+            _is_slow(view, row),
+            1.0 if median is None else round(median, 3),
+            row.lag or 0,
+            row.member.label,
+        )
+
+    followers = [r for r in judge(view).members if r.member.id != member_id and r.role == "follower"]
+    fit = [r for r in followers if r.well and r.lag is not None and r.lag <= LAGGING]
+    return min(fit, key=rank, default=None)
+
+
+def find_quick_heir(view: ClusterView, row: MemberHealth) -> MemberHealth | None:
+    """The member that relieves this slow one; None if it does not lead, or no follower is quicker."""
+    best = heir(view, row.member.id) if row.role == "leader" else None
+    return None if best is None or _is_slow(view, best) else best
+
+
+def _is_slow(view: ClusterView, row: MemberHealth) -> bool:
+    metrics = get_metrics(view, row)
+    flushes = metrics is not None and has_slow_flushes(metrics)
+    return row.state is MemberState.SLOW or flushes or is_starved(row)

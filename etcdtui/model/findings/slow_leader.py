@@ -1,0 +1,29 @@
+"""A slow leader delays every write: its finding offers to hand leadership over, whichever rule made it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.next_leader import find_quick_heir
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import SLOW_CAUSES
+from etcdtui.model.diagnosis.report import get_diagnosis
+from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.finding import Finding
+from etcdtui.model.write_keys import WriteKey
+from etcdtui.way_on import WayKind, WayOn
+
+
+def offer_handover(view: ClusterView, health: ClusterHealth, finding: Finding) -> Finding:
+    leader = health.leader
+    if leader is None or finding.member_id != leader.member.id:
+        return finding
+    if finding.code not in (Code.MEMBER_SLOW, Code.DISK_SLOW) and finding.cause not in SLOW_CAUSES:
+        return finding
+    seen = get_diagnosis(view, leader.member.id)
+    if find_quick_heir(view, leader) is None or (seen is not None and seen.heir_id is None):
+        return finding
+    step = WriteKey.REPAIR.to("hand leadership over", view.read_only, on=leader.member.label)
+    way = WayOn(WayKind.REPAIR, step, leader.member.id)
+    return replace(finding, next_step=step if view.read_only else f"{step} enter: diagnose it.", way=way)
