@@ -12,7 +12,7 @@ import os
 import socket
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 LOOPBACK = "127.0.0.1"
 
@@ -29,7 +29,19 @@ def delayed(port: int, seconds: float) -> Iterator[int]:
             process.stdin.close()
 
 
-async def _hand_on(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, seconds: float) -> None:
+async def relay(
+    reader: asyncio.StreamReader, writer: asyncio.StreamWriter, port: int, seconds: Callable[[], float]
+) -> None:
+    """Join an accepted connection with a new one to ``port``."""
+    there, back = await asyncio.open_connection(LOOPBACK, port)
+    for end in (writer, back):
+        end.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    await asyncio.gather(_hand_on(reader, back, seconds), _hand_on(there, writer, seconds))
+
+
+async def _hand_on(
+    reader: asyncio.StreamReader, writer: asyncio.StreamWriter, seconds: Callable[[], float]
+) -> None:
     loop = asyncio.get_running_loop()
     waiting: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue()
 
@@ -37,7 +49,7 @@ async def _hand_on(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, s
         while True:
             due, data = await waiting.get()
             await asyncio.sleep(due - loop.time())
-            if not data:
+            if not data or writer.is_closing():
                 writer.close()
                 return
             writer.write(data)
@@ -49,18 +61,14 @@ async def _hand_on(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, s
             data = await reader.read(65536)
         except OSError:
             data = b""
-        waiting.put_nowait((loop.time() + seconds, data))
+        waiting.put_nowait((loop.time() + seconds(), data))
     await task
 
 
 async def _serve(port: int, seconds: float) -> None:
-    async def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        there, back = await asyncio.open_connection(LOOPBACK, port)
-        for end in (writer, back):
-            end.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        await asyncio.gather(_hand_on(reader, back, seconds), _hand_on(there, writer, seconds))
-
-    server = await asyncio.start_server(connected, LOOPBACK, 0)
+    server = await asyncio.start_server(
+        lambda reader, writer: relay(reader, writer, port, lambda: seconds), LOOPBACK, 0
+    )
     print(server.sockets[0].getsockname()[1], flush=True)
     await asyncio.get_running_loop().run_in_executor(None, sys.stdin.read)
     os._exit(0)  # data in transit may be lost

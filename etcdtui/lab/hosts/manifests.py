@@ -120,6 +120,7 @@ exec etcd{arguments} \\
   --advertise-client-urls={client} \\
   --listen-client-urls={client} \\
   --listen-peer-urls={peer} \\
+  --metrics=extensive \\
   --listen-metrics-urls={metrics}
 """
 

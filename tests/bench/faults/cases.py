@@ -1,0 +1,158 @@
+"""The faults. Each is made on one host, and registers on a stack how it is healed."""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from etcdtui.children import processes
+from tests.bench.faults import clients
+from tests.bench.faults.hosts import DISK, ControlPlane, Host
+
+CPU_GROUPS = Path("/sys/fs/cgroup/cpu")
+NEIGHBOUR, HOG = "log-shipper", "image-builder"
+_WRITE = """import os, sys
+file, chunk = os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT), b"x" * int(sys.argv[2])
+while True:
+    os.pwrite(file, chunk, 0)
+    os.fdatasync(file)
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class Scene:
+    plane: ControlPlane
+    host: Host
+    severe: bool
+    healing: ExitStack
+
+    @property
+    def far_ends(self) -> list[Host]:
+        """Of a delayed link: all other hosts if severe, else one; for a follower that is the leader."""
+        leader = self.plane.find_leader()
+        others = sorted((h for h in self.plane.hosts if h is not self.host), key=lambda h: h is not leader)
+        return others if self.severe else others[:1]
+
+    def run_program(self, name: str, source: str, *arguments: object) -> int:
+        """Run Python on the host, as a process called ``name``; returns its ID."""
+        program = self.host.node.at(f"/var/tmp/{name}")
+        program.write_text(f"#!{sys.executable} -IS\n{source}")
+        program.chmod(0o700)
+        process = self.host.start(
+            [str(program), *map(str, arguments)], os.environ, program.with_suffix(".log")
+        )
+        self.healing.callback(processes.stop, process, 0)
+        return process.pid
+
+
+def delay_flushes(scene: Scene) -> list[str]:
+    scene.healing.callback(scene.host.delay_flushes, 0)
+    scene.host.delay_flushes(1.2 if scene.severe else 0.04)
+    return []
+
+
+def start_neighbour(scene: Scene) -> list[str]:
+    """The disk is as fast as ever, but etcd's writes queue behind those of another process."""
+    chunk = 80_000_000 if scene.severe else 4_000_000
+    scene.run_program(NEIGHBOUR, _WRITE, scene.host.node.at(f"{DISK}/buffer"), chunk)
+    return [NEIGHBOUR]
+
+
+def start_hog(scene: Scene) -> list[str]:
+    """etcd shares one core with a process of far more weight."""
+    etcd = scene.plane.lab.fleet.host(scene.host.node.name).kubelet.pid
+    assert etcd is not None
+    both = CPU_GROUPS / f"etcdtui-faults-{os.getpid()}"
+    for group, shares in (
+        (both, 2048),
+        (both / "etcd", 100),
+        (both / "hog", 6000 if scene.severe else 1000),
+    ):
+        group.mkdir()
+        scene.healing.callback(group.rmdir)
+        (group / "cpu.shares").write_text(str(shares))
+    cores = os.sched_getaffinity(0)
+    _confine(scene.run_program(HOG, "while True: pass"), both / "hog", {max(cores)})
+    own = next(
+        line for line in Path("/proc/self/cgroup").read_text().split() if "cpu" in _name_controllers(line)
+    )
+    scene.healing.callback(_confine, etcd, CPU_GROUPS / own.partition(":/")[2], cores)
+    _confine(etcd, both / "etcd", {max(cores)})
+    return []
+
+
+def _name_controllers(line: str) -> list[str]:
+    return line.split(":")[1].split(",")
+
+
+def _confine(pid: int, group: Path, cores: set[int]) -> None:
+    with suppress(ProcessLookupError):
+        (group / "cgroup.procs").write_text(str(pid))
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            os.sched_setaffinity(int(thread), cores)
+
+
+def delay_link(scene: Scene) -> list[str]:
+    ends, seconds = scene.far_ends, 0.3 if scene.severe else 0.04
+    scene.healing.callback(scene.plane.delay_links, "[]")
+    scene.plane.delay_links(json.dumps([[scene.host.node.peer, end.node.peer, seconds] for end in ends]))
+    return [end.node.name for end in ends]
+
+
+def start_lists(scene: Scene) -> list[str]:
+    """60 MB each: once a second, or by four clients without a pause."""
+    for interval in (0.0,) * 4 if scene.severe else (1.0,):
+        lists = clients.repeat(lambda: clients.list_secrets(scene.plane, scene.host.node), interval)
+        scene.healing.enter_context(lists)
+    return ["secrets"]
+
+
+def start_write_loop(scene: Scene) -> list[str]:
+    """Up to 100 writes of 8 kB a second, or up to 400 of 32 kB."""
+    scene.healing.callback(clients.compact, scene.plane)
+    for size in (32_000,) * 4 if scene.severe else (8000,):
+        scene.healing.enter_context(clients.rewrite_configmaps(scene.host.node, size, 0.01))
+    return ["configmaps"]
+
+
+@dataclass(frozen=True, slots=True)
+class Fault:
+    """``make`` returns the names of which a culprit of the kind ``culprit`` has to contain one."""
+
+    name: str
+    make: Callable[[Scene], list[str]]
+    cause: str
+    culprit: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Case:
+    fault: Fault
+    on_leader: bool
+    severe: bool
+
+    @property
+    def name(self) -> str:
+        role, degree = "leader" if self.on_leader else "follower", "severe" if self.severe else "mild"
+        return f"{self.fault.name}-{role}-{degree}"
+
+
+FAULTS = (
+    Fault("flushes", delay_flushes, "slow-disk"),
+    Fault("neighbour", start_neighbour, "slow-disk", "process"),
+    Fault("cpu", start_hog, "short-of-cpu"),
+    Fault("link", delay_link, "slow-network", "member"),
+    Fault("lists", start_lists, "expensive-requests", "resource"),
+    Fault("writes", start_write_loop, "write-load", "resource"),
+)
+CASES = tuple(
+    Case(fault, on_leader, severe)
+    for fault in FAULTS
+    for on_leader in (False, True)
+    for severe in (False, True)
+)

@@ -1,0 +1,112 @@
+"""Clients of etcd: those of an ordinary cluster, and those that ask too much."""
+
+from __future__ import annotations
+
+import itertools
+import random
+import subprocess
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager, suppress
+from functools import partial
+
+from etcdtui.lab import sample_keys
+from etcdtui.lab.members import Gateway, encode
+from etcdtui.lab.paths import Node
+from etcdtui.lab.up import KEYS
+from tests.bench.faults.hosts import ControlPlane
+
+SECRETS = "/kubernetes.io/secrets/"
+COMPACTION = 300.0  # seconds between two, as kube-apiserver does it
+
+
+@contextmanager
+def repeat(work: Callable[[], object], interval: float) -> Iterator[None]:
+    """Call ``work`` in a thread, at most once in ``interval`` seconds. Like a controller, it just retries."""
+    ended = threading.Event()
+
+    def loop() -> None:
+        due = time.monotonic() + interval
+        while not ended.wait(due - time.monotonic()):
+            due = time.monotonic() + interval
+            with suppress(OSError):
+                work()
+
+    thread = threading.Thread(target=loop, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        ended.set()
+        thread.join()
+
+
+def store_secrets(node: Node, count: int = 20_000, size: int = 3000) -> None:
+    """Make the secrets a large list, which hurts nobody until it is asked for."""
+    pick = random.Random(1)
+    with closing(Gateway(node, 30)) as gateway:
+        for first in range(0, count, 100):
+            keys = (f"{SECRETS}shop-staging/release-{number:05d}" for number in range(first, first + 100))
+            puts = [{"requestPut": _build_put(key, pick.randbytes(size))} for key in keys]
+            gateway.post("/v3/kv/txn", {"success": puts})
+
+
+@contextmanager
+def run_ordinary_load(plane: ControlPlane) -> Iterator[None]:
+    """About 25 writes, 50 reads and 5 small lists a second, of all kinds and through all members."""
+    objects = list(sample_keys.entries(KEYS - 1))
+    pick = random.Random(2)
+
+    def ask(gateway: Gateway) -> None:
+        (key, value), chance = pick.choice(objects), pick.random()
+        request = {"key": encode(key.encode())}
+        if chance < 0.3:
+            gateway.post("/v3/kv/put", _build_put(key, value))
+        elif chance < 0.94:
+            gateway.post("/v3/kv/range", request)
+        else:
+            end = encode(f"{key.rpartition('/')[0]}0".encode())
+            gateway.post("/v3/kv/range", {**request, "range_end": end, "limit": 50})
+
+    with ExitStack() as stack:
+        for host in plane.hosts * 2:
+            gateway = stack.enter_context(closing(Gateway(host.node, 5)))
+            stack.enter_context(repeat(partial(ask, gateway), 0.075))
+        stack.enter_context(repeat(lambda: compact(plane), COMPACTION))
+        yield
+
+
+def compact(plane: ControlPlane) -> None:
+    revision = plane.lab.post("/v3/maintenance/status", {})["header"]["revision"]
+    plane.lab.post("/v3/kv/compaction", {"revision": revision})
+
+
+def list_secrets(plane: ControlPlane, node: Node) -> None:
+    """Over gRPC, as kube-apiserver does."""
+    certificate, key = node.certificate("peer")
+    access = [
+        f"--endpoints={node.client_url}",
+        f"--cacert={node.ca}",
+        f"--cert={certificate}",
+        f"--key={key}",
+    ]
+    words = [str(plane.lab.plan.image / "etcdctl"), *access, "--command-timeout=20s"]
+    quiet = subprocess.DEVNULL
+    subprocess.run([*words, "get", "--prefix", SECRETS, "-w", "protobuf"], stdout=quiet, stderr=quiet)
+
+
+@contextmanager
+def rewrite_configmaps(node: Node, size: int, interval: float) -> Iterator[None]:
+    value = random.Random(3).randbytes(size)
+    keys = (f"/kubernetes.io/configmaps/shop-staging/sync-state-{number}" for number in range(5))
+    puts = itertools.cycle([_build_put(key, value) for key in keys])
+    with (
+        closing(Gateway(node, 5)) as gateway,
+        repeat(lambda: gateway.post("/v3/kv/put", next(puts)), interval),
+    ):
+        yield
+
+
+def _build_put(key: str, value: bytes) -> dict[str, str]:
+    return {"key": encode(key.encode()), "value": encode(value)}

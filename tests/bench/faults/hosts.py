@@ -1,0 +1,171 @@
+"""A lab whose hosts each have their own processes and their own disk, with a relay between them.
+
+All mounts are in namespaces of this process, and all helpers end with their input, so that nothing stays.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+from etcdtui.children import processes
+from etcdtui.children.reaper import Reaper
+from etcdtui.lab import paths
+from etcdtui.lab.hosts import kubelet
+from etcdtui.lab.paths import Node
+from etcdtui.lab.supervisor import Supervisor
+from etcdtui.lab.timing import Pace
+from etcdtui.lab.up import KEYS
+
+DISK = "/var/mnt/disk"  # where a host has the whole of the disk with etcd's data
+_NEW_MOUNTS, _NEW_PIDS, _DETACH = 0x20000, 0x20000000, 2
+_LIBC = ctypes.CDLL(None, use_errno=True)
+_start = processes.start
+# Without a journal, an fdatasync is one flush of the device. Process 1 has to reap orphans.
+_BOOT = """set -e
+mkfs.ext4 -q -F -O ^has_journal -E nodiscard -N 1024 "$1"
+mkdir -p "$2"; mount -o loop "$1" "$2"
+mkdir -m 700 "$2/etcd"; mount --bind "$2/etcd" "$3"
+echo ready; exec env --ignore-signal=CHLD cat"""
+
+Tell = Callable[[object], None]
+
+
+@dataclass(frozen=True, slots=True)
+class Host:
+    """``init``: its process 1, as seen from here. ``delay_flushes`` takes seconds."""
+
+    node: Node
+    init: int
+    delay_flushes: Tell
+
+    def start(self, words: Sequence[str], env: Mapping[str, str], log: Path) -> subprocess.Popen[bytes]:
+        """Start a process on this host, as our own child."""
+        enter = ["nsenter", f"--mount=/proc/{self.init}/ns/mnt"]
+        _bear_children_in(self.init)
+        try:
+            process = _start([*enter, *words], env=env, log=log)
+        finally:
+            _bear_children_in(os.getpid())
+        _favour(process.pid)
+        return process
+
+
+@dataclass(frozen=True, slots=True)
+class ControlPlane:
+    """``delay_links`` takes a line for ``links``."""
+
+    lab: Supervisor
+    hosts: tuple[Host, ...]
+    delay_links: Tell
+    folder: Path
+
+    def find_leader(self) -> Host:
+        """Raises OSError while there is none."""
+        for host in self.hosts:
+            status = self.lab.monitor.post(host.node.name, "/v3/maintenance/status", {})
+            if status.get("leader") == status["header"]["member_id"]:
+                return host
+        raise OSError("no member leads")
+
+
+@contextmanager
+def run_control_plane() -> Iterator[ControlPlane]:
+    """Call it before any thread is started."""
+    _check(_LIBC.unshare(_NEW_MOUNTS))
+    subprocess.run(["mount", "--make-rprivate", "/"], check=True)
+    with ExitStack() as stack:
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="etcdtui-faults-")))
+        reaper = Reaper()
+        stack.callback(reaper.finish)
+        lab = Supervisor(
+            folder / "lab", reaper, lambda _: None, nodes=3, etcd_dir=None, ssh="openssh", pace=Pace()
+        )
+        hosts = tuple(stack.enter_context(_boot(node, folder)) for node in lab.plan.nodes)
+        relayed = [f"{host.node.peer}:{_move_peer_port(host.node)}:{host.init}" for host in hosts]
+        links = stack.enter_context(_run_helper([sys.executable, "-m", "tests.bench.faults.links", *relayed]))
+
+        def start(words: list[str], *, env: Mapping[str, str], log: Path, cwd: Path) -> object:
+            return next(host for host in hosts if log.is_relative_to(host.node.root)).start(words, env, log)
+
+        stack.enter_context(mock.patch.object(processes, "start", start))
+        stack.enter_context(mock.patch.object(kubelet, "asdict", _describe_container))
+        stack.callback(lab.close)
+        lab.start(KEYS)
+        yield ControlPlane(lab, hosts, _tell(links), folder)
+
+
+@contextmanager
+def _boot(node: Node, folder: Path) -> Iterator[Host]:
+    served = folder / f"{node.name}-disk"
+    served.mkdir()
+    with ExitStack() as stack:
+        stack.callback(_LIBC.umount2, os.fsencode(served), _DETACH)
+        disk = stack.enter_context(_run_helper([sys.executable, "-m", "tests.bench.faults.disk", served]))
+        boot = ["sh", "-c", _BOOT, "boot", served / "disk", node.at(DISK), node.at(paths.DATA)]
+        unshare = stack.enter_context(_run_helper(["unshare", "--pid", "--fork", "--mount-proc", *boot]))
+        yield Host(node, processes.family([unshare.pid])[1], _tell(disk))
+
+
+@contextmanager
+def _run_helper(words: Sequence[Any]) -> Iterator[subprocess.Popen[str]]:
+    """A process that says when it is ready, ends with its input, and is spared by Ctrl-C."""
+    with subprocess.Popen(
+        words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True
+    ) as process:
+        try:
+            _favour(process.pid)
+            assert process.stdout is not None
+            if not process.stdout.readline():
+                raise OSError(f"{' '.join(map(str, words[:3]))} did not start")
+            yield process
+        finally:
+            process.communicate()
+
+
+def _favour(pid: int) -> None:
+    """Hosts, disks and wires must not wait for clients and etcdtui, which stand for other machines."""
+    os.setpriority(os.PRIO_PROCESS, pid, -15)
+    with suppress(FileNotFoundError):  # where sessions are scheduled as groups, only this counts
+        Path(f"/proc/{pid}/autogroup").write_text("-15")
+
+
+def _tell(process: subprocess.Popen[str]) -> Tell:
+    return lambda line: print(line, file=process.stdin, flush=True)
+
+
+def _move_peer_port(node: Node) -> int:
+    """Let etcd listen on another port than it advertises; returns that port."""
+    (port,) = paths.free_ports(1)
+    manifest, flag = node.at(f"{paths.MANIFESTS}/etcd-pod.yaml"), "--listen-peer-urls="
+    moved = manifest.read_text().replace(flag + node.peer_url, f"{flag}https://{node.address}:{port}")
+    manifest.write_text(moved)
+    return port
+
+
+def _describe_container(state: kubelet.ContainerState) -> dict[str, Any]:
+    """With the process ID that its host knows it by."""
+    try:
+        status = Path(f"/proc/{state.pid}/status").read_text()
+    except OSError:
+        return asdict(state)
+    return {**asdict(state), "pid": int(status.partition("NSpid:")[2].splitlines()[0].split()[-1])}
+
+
+def _bear_children_in(pid: int) -> None:
+    with open(f"/proc/{pid}/ns/pid", "rb") as namespace:
+        _check(_LIBC.setns(namespace.fileno(), _NEW_PIDS))
+
+
+def _check(result: int) -> None:
+    if result:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))

@@ -1,0 +1,62 @@
+"""The network between the hosts: a relay before each peer port, which delays by the pair of hosts.
+
+``python -m tests.bench.faults.links PORT:BEHIND:PID …`` takes, for each host, its advertised peer port, the
+port that etcd listens on, and any process of it. Each line of input replaces the delays: JSON, a list of
+[port, port, seconds each way]. It runs until its input ends.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import os
+import sys
+from collections.abc import Mapping
+from functools import partial
+from pathlib import Path
+
+from tests.bench.delay import LOOPBACK, relay
+
+
+def find_caller(source: int, target: int, hosts: Mapping[int, int]) -> int:
+    """The peer port of the host that connected from port ``source``; 0 if it is none of ``hosts``."""
+    ends = [f"0100007F:{port:04X}" for port in (source, target)]
+    rows = (line.split() for line in Path("/proc/net/tcp").read_text().splitlines())
+    wanted = {f"socket:[{row[9]}]" for row in rows if row[1:3] == ends}
+    for port, pid in hosts.items():
+        for descriptor in Path(f"/proc/{pid}/root/proc").glob("[0-9]*/fd"):
+            with contextlib.suppress(OSError):
+                if wanted & {_read_link(path) for path in descriptor.iterdir()}:
+                    return port
+    return 0
+
+
+def _read_link(path: Path) -> str:
+    try:
+        return os.readlink(path)
+    except OSError:
+        return ""
+
+
+async def _serve(hosts: list[list[int]]) -> None:
+    delays: dict[frozenset[int], float] = {}
+    pids = {port: pid for port, _, pid in hosts}
+
+    async def connect(
+        port: int, behind: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
+        caller = await asyncio.to_thread(find_caller, writer.get_extra_info("peername")[1], port, pids)
+        with contextlib.closing(writer), contextlib.suppress(OSError):
+            await relay(reader, writer, behind, lambda: delays.get(frozenset((caller, port)), 0.0))
+
+    for port, behind, _ in hosts:
+        await asyncio.start_server(partial(connect, port, behind), LOOPBACK, port)
+    print("ready", flush=True)
+    while line := await asyncio.to_thread(sys.stdin.readline):
+        delays = {frozenset((one, other)): seconds for one, other, seconds in json.loads(line)}
+    os._exit(0)
+
+
+if __name__ == "__main__":
+    asyncio.run(_serve([[int(number) for number in word.split(":")] for word in sys.argv[1:]]))
