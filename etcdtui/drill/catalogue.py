@@ -123,6 +123,20 @@ DRILLS: tuple[Drill, ...] = (
         needs=frozenset({"nospace"}),
     ),
     Drill(
+        name="timeouts",
+        title="Calls of the API have timed out now and then since 01:30",
+        story="01:45. Deployments crawl, and an operator has lost its lease twice. Every etcd pod is ready. "
+        "The day shift suspects the network, as always.",
+        goal=WHOLE,
+        hurt=(Do("slow-disk", M3),),
+        causes={M3: (Cause.SLOW_DISK,)},
+        cure="Each flush on masternode3 took 150 ms. If it leads, F on its row hands leadership over. The "
+        "storage people cure the disk (fast masternode3).",
+        dangers=_repairable("it still votes, and a new member would get the same disk"),
+        needs=frozenset({"leadership"}),
+        hands=frozenset({"fast"}),
+    ),
+    Drill(
         name="no-answer",
         title="masternode3 has been out since 03:31",
         story="03:45. masternode3 does not answer, to nobody and nothing. The cloud's console does not show "

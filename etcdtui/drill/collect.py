@@ -69,16 +69,16 @@ def state_of(status: Mapping[str, Any], locks: Sequence[str], keys: Mapping[str,
         guard=status["guard"] == "on",
         alarms=None if alarms is None else tuple(str(alarm) for alarm in alarms),
         locks=tuple(locks),
-        wounds=tuple(_wounds(status["nodes"])),
+        wounds=tuple(_wounds(status)),
         keys=None
         if keys is None
         else Keys(int(keys["keys"]), int(keys["missing"]), int(keys["changed"]), str(keys["now"])),
     )
 
 
-def _wounds(nodes: Mapping[str, Mapping[str, Any]]) -> list[str]:
-    sentences = []
-    for name, host in nodes.items():
+def _wounds(status: Mapping[str, Any]) -> list[str]:
+    sentences = ["a client overloads etcd"] if status["runaway"] else []
+    for name, host in status["nodes"].items():
         if host["power"] != "on":
             continue
         if "disk-full" in host["marks"]:

@@ -14,6 +14,7 @@ from etcdtui.drill import collect as record
 from etcdtui.drill.definitions import HANDS, Do, Drill
 from etcdtui.drill.facts import Examined, Facts, State
 from etcdtui.errors import CommandFailed, EtcdTuiError, NotAllowed
+from etcdtui.lab.hosts.slow_process import require_strace
 from etcdtui.model.cluster.health import Level, judge
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
@@ -44,6 +45,8 @@ class DrillSession:
 
     def set(self, say: Say) -> None:
         """Prepare and damage the lab. Raises EtcdTuiError."""
+        if any(do.action == "slow-disk" for do in self.drill.hurt):
+            require_strace()  # no patience would bring it
         self._before = record.members_of(self._when(lambda told: len(record.members_of(told)) > 0))
         if self.drill.backup:
             say("taking last night's backup")

@@ -14,6 +14,7 @@ class On(enum.Enum):
     HOST = "a host"  # its fleet.Host, in any state
     RUNNING = "a host that is on"  # its fleet.Host
     NAME = "a name"  # a string; the host need not exist
+    NAMESPACE = "a namespace"  # a string
 
 
 @dataclass(frozen=True, slots=True)

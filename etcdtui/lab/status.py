@@ -29,6 +29,7 @@ def status(lab: Supervisor) -> str:
         "members": [_member(lab, member) for member in lab.monitor.members()],
         "alarms": _alarms(lab),
         "guard": _guard(lab),
+        "runaway": lab.runaway is not None,
         "orders": [asdict(order) for order in lab.orders],
         "revisions": {name: rollout.message for name, rollout in lab.operator.rollouts.items()},
         "nodes": {h.node.name: _host(lab, h) | {"node": h.node.name in known} for h in lab.fleet.hosts},

@@ -35,6 +35,7 @@ from etcdtui.lab.operators.revision_file import record_revisions
 from etcdtui.lab.operators.secrets import Keyring
 from etcdtui.lab.paths import Node, Plan
 from etcdtui.lab.releases import DEFAULT, LabRelease
+from etcdtui.lab.runaway import Runaway
 from etcdtui.lab.timing import Pace
 
 Say = Callable[[str], None]
@@ -96,6 +97,7 @@ class Supervisor:
         self.api = ApiServer(world, self.plan.api_port, access.token, *files)
         self.orders: list[Order] = []  # executed actions
         self.remembered: dict[bytes, bytes] = {}  # user keys with digests of their values
+        self.runaway: Runaway | None = None
         self._controllers: list[threading.Thread] = []
         self._stopping = threading.Event()
 
@@ -134,6 +136,8 @@ class Supervisor:
         self._stopping.set()
         for controller in self._controllers:  # they may be building a host
             controller.join(20)
+        if self.runaway is not None:
+            self.runaway.end()
         self.monitor.close()
         self.api.stop()
         self.fleet.close()

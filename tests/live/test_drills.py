@@ -245,6 +245,7 @@ WAYS: dict[str, Callable[[Played], None]] = {
     "silent-logs": by_repair(M3),
     "refused-tokens": by_repair(M3),
     "no-new-pods": by_repair(M1),
+    "timeouts": by_hand(f"fast {M3}"),
     "no-answer": by_the_guide,
     "bare-metal": by_the_guide,
     "ssh-is-back": by_the_guide,

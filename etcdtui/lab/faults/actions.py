@@ -7,11 +7,31 @@ import time
 from etcdtui.errors import NotAllowed
 from etcdtui.lab import status, user_keys
 from etcdtui.lab.action_registry import ACTIONS, Action, On, Order
-from etcdtui.lab.faults import api_access, database, disasters, etcd_process, http_ports, nodes, troubles
+from etcdtui.lab.faults import (
+    api_access,
+    database,
+    disasters,
+    etcd_process,
+    http_ports,
+    load,
+    nodes,
+    troubles,
+)
 from etcdtui.lab.supervisor import Supervisor
 
 # These modules register their actions when they are imported.
-_MODULES = (api_access, database, disasters, etcd_process, http_ports, nodes, status, troubles, user_keys)
+_MODULES = (
+    api_access,
+    database,
+    disasters,
+    etcd_process,
+    http_ports,
+    load,
+    nodes,
+    status,
+    troubles,
+    user_keys,
+)
 __all__ = ["ACTIONS", "check", "perform"]
 
 
@@ -27,7 +47,7 @@ def perform(lab: Supervisor, name: str, node: str | None) -> str:
 def _run(lab: Supervisor, action: Action, node: str | None) -> str:
     if node is None or action.on is On.LAB:
         return action.run(lab)
-    if action.on is On.NAME:
+    if action.on in (On.NAME, On.NAMESPACE):
         return action.run(lab, node)
     host = lab.fleet.running(node) if action.on is On.RUNNING else lab.fleet.host(node)
     return action.run(lab, host)
@@ -38,6 +58,8 @@ def check(name: str, node: str | None) -> Action:
     action = ACTIONS.get(name)
     if action is None:
         raise NotAllowed(f"A lab does not know {name!r}.", f"It knows: {', '.join(sorted(ACTIONS))}.")
+    if action.on is On.NAMESPACE and not node:
+        raise NotAllowed(f"{name} wants a namespace.", f"For example: {name} default.")
     if action.on is not On.LAB and not node:
         raise NotAllowed(f"{name} wants a node.", f"For example: {name} masternode1.")
     if node and action.on is On.LAB:

@@ -60,9 +60,16 @@ def slow(lab: Supervisor, host: Host) -> str:
     return f"etcd on {host.node.name} is slow."
 
 
+@action("slow-disk", On.RUNNING)
+def slow_disk(lab: Supervisor, host: Host) -> str:
+    """Delay every flush of etcd on a node; needs strace."""
+    host.slowness.delay_flushes()
+    return f"The disk of {host.node.name} is slow."
+
+
 @action("fast", On.RUNNING)
 def fast(lab: Supervisor, host: Host) -> str:
-    """End slow."""
+    """End slow and slow-disk."""
     host.slowness.end()
     return f"etcd on {host.node.name} is as fast as ever."
 

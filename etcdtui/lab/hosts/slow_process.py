@@ -1,20 +1,27 @@
-"""Slows down a member: it is stopped most of the time, but runs often enough to stay in the cluster."""
+"""Slows down a member that stays in the cluster: it is stopped most of the time, or its flushes are late."""
 
 from __future__ import annotations
 
+import contextlib
+import os
+import shutil
 import signal
+import subprocess
 import threading
+from collections.abc import Callable, Iterator
 
 from etcdtui.children import processes
-from etcdtui.lab.hosts.kubelet import Kubelet
+from etcdtui.errors import ConfigError
+from etcdtui.lab.hosts.kubelet import POLL, Kubelet
 
 # Well below the election timeout of 1000 ms.
 STOPPED = 0.35
 AWAKE = 0.05
+FLUSH = 0.15
 
 
 class Slowness:
-    """Duty cycle of one host's etcd, whichever process that is."""
+    """Of one host's etcd, whichever process that is."""
 
     def __init__(self, kubelet: Kubelet) -> None:
         self._kubelet = kubelet
@@ -26,11 +33,13 @@ class Slowness:
         return self._thread is not None
 
     def begin(self) -> None:
-        """Start slowing it down."""
-        if self._thread is None:
-            self._ended.clear()
-            self._thread = threading.Thread(target=self._cycle, daemon=True)
-            self._thread.start()
+        """Stop it again and again."""
+        self._repeat(self._pause)
+
+    def delay_flushes(self) -> None:
+        """Raises ConfigError if this machine cannot do that."""
+        require_strace()
+        self._repeat(self._trace)
 
     def end(self) -> None:
         """Return to full speed."""
@@ -39,12 +48,54 @@ class Slowness:
         if thread is not None:
             thread.join()
 
-    def _cycle(self) -> None:
-        while not self._ended.is_set():
-            pid = self._kubelet.pid
-            if pid is not None:
-                processes.signal_group(pid, signal.SIGSTOP)
-            self._ended.wait(STOPPED)
-            if pid is not None:
-                processes.signal_group(pid, signal.SIGCONT)
-            self._ended.wait(AWAKE)
+    def _repeat(self, slow: Callable[[int], None]) -> None:
+        def loop() -> None:
+            while not self._ended.wait(AWAKE):
+                if (pid := self._kubelet.pid) is not None:
+                    slow(pid)
+
+        self.end()
+        self._ended.clear()
+        self._thread = threading.Thread(target=loop, daemon=True)
+        self._thread.start()
+
+    def _pause(self, pid: int) -> None:
+        processes.signal_group(pid, signal.SIGSTOP)
+        self._ended.wait(STOPPED)
+        processes.signal_group(pid, signal.SIGCONT)
+
+    def _trace(self, pid: int) -> None:
+        with _attach(pid) as tracer:
+            while not self._ended.wait(POLL) and tracer.poll() is None:
+                pass
+
+
+def require_strace() -> None:
+    """Raises ConfigError unless strace can delay the flushes of a running process."""
+    if shutil.which("strace") is None:
+        raise ConfigError("A slow disk needs strace, and this machine has none.", "Install it (Linux only).")
+    with (
+        subprocess.Popen(["cat"], stdin=subprocess.PIPE) as patient,
+        _attach(patient.pid) as tracer,
+    ):
+        assert tracer.stderr is not None
+        said = tracer.stderr.readline().strip()
+    if not said.endswith(" attached"):
+        raise ConfigError(
+            f"A slow disk needs strace, which cannot attach to a process here: {said}.",
+            "Run the lab as root, or on a machine where kernel.yama.ptrace_scope is 0.",
+        )
+
+
+@contextlib.contextmanager
+def _attach(pid: int) -> Iterator[subprocess.Popen[str]]:
+    """strace ends with the process; until then it reports only threads that come and go."""
+    delay = f"inject=fdatasync:delay_exit={FLUSH * 1e6:.0f}"
+    words = ["strace", "-f", "-o", os.devnull, "-e", "trace=fdatasync", "-e", delay, "-p", str(pid)]
+    with subprocess.Popen(
+        words, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, start_new_session=True
+    ) as tracer:
+        try:
+            yield tracer
+        finally:
+            tracer.kill()

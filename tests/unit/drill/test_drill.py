@@ -20,7 +20,6 @@ from etcdtui.drill.definitions import HANDS, Danger, Drill
 from etcdtui.drill.facts import Deed, Examined, Facts, HandDone, Keys, State
 from etcdtui.errors import ConfigError
 from etcdtui.lab.__main__ import main as lab_main
-from etcdtui.lab.action_registry import On
 from etcdtui.lab.faults import actions
 from etcdtui.lab.user_keys import compare, digest
 from etcdtui.model.diagnosis.causes import Cause
@@ -82,7 +81,7 @@ def test_neither_name_nor_title_tells_the_cause(drill: Drill) -> None:
 
 
 def test_what_people_do_the_lab_can_do() -> None:
-    assert all(actions.ACTIONS[name].on in (On.RUNNING, On.HOST, On.NAME, On.LAB) for name in HANDS)
+    assert HANDS.keys() <= actions.ACTIONS.keys()
 
 
 def test_an_unknown_drill_is_told_with_its_nearest() -> None:
@@ -264,6 +263,7 @@ def status(**changes: Any) -> dict[str, Any]:
         ],
         "alarms": [],
         "guard": "on",
+        "runaway": False,
         "orders": [],
         "nodes": {f"masternode{n}": dict(node) for n in (1, 2, 3)},
     }
@@ -283,6 +283,11 @@ def test_the_labs_word_becomes_a_state() -> None:
     learner = status()["members"]
     learner[2] |= {"learner": True}
     assert record.state_of(status(members=learner), (), told).voters == 2
+
+
+def test_goal_is_not_reached_while_a_controller_runs_away() -> None:
+    assert record.state_of(status(runaway=True), (), None).lacks_but_keys(3)
+    assert not record.state_of(status(), (), None).lacks_but_keys(3)
 
 
 def test_who_is_gone_is_told_by_id() -> None:
