@@ -38,6 +38,7 @@ def open_dashboard(config: ClusterConfig, *, mouse: bool, watch: Watch | None = 
 
     cluster = cluster_of(config)
     cluster.keep_diagnosing()
+    cluster.follow_prometheus()
     operations = Operations(cluster, state_directory())
     app = EtcdTui(watch(cluster) if watch else cluster, operations)
     try:

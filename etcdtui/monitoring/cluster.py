@@ -25,6 +25,7 @@ from etcdtui.monitoring.watch_list import NAMED, WatchList
 from etcdtui.monitoring.watchers.api_watcher import ApiWatcher
 from etcdtui.monitoring.watchers.backup_watchers import Places
 from etcdtui.monitoring.watchers.host_watchers import HostWatcher
+from etcdtui.monitoring.watchers.prometheus_watcher import PrometheusWatcher
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.openshift.host.host_scripts import article_health, article_lines
 from etcdtui.openshift.paths import Layout
@@ -70,6 +71,8 @@ class Cluster:
         memory = Memory(path_of(state, config.name))
         self._watched = WatchList(config, self._state, memory, self._ways, self._places, explain_lock)
         self._selector = self._watched.selector
+        # Not in the watch list, whose rounds procedures wait for.
+        self._prometheus = PrometheusWatcher(config, self._state, self._objects.get)
 
     def start(self, on_change: Callable[[], None] = lambda: None) -> None:
         """Start watching. Returns at once; ``on_change`` is called from other threads."""
@@ -80,9 +83,18 @@ class Cluster:
         """From now on, views have the diagnoses of unhealthy members."""
         self._watched.watch(DiagnosisWatcher(self._state, self))
 
+    def follow_prometheus(self) -> None:
+        """From now on, views have what OpenShift's monitoring recorded, or why they do not."""
+        self._prometheus.start()
+
+    def look_back(self, seconds: float) -> None:
+        """Choose the span of time that is read from Prometheus; returns at once."""
+        self._prometheus.look_back(seconds)
+
     def close(self) -> None:
         """Close every watcher and connection; calls under way end with an error."""
         self._watched.close()
+        self._prometheus.close()
         for way in self._ways.all():
             way.close()
         self._objects.close()
@@ -98,6 +110,7 @@ class Cluster:
     def refresh(self) -> None:
         """Query every source and backup location now, also hosts that are in a pause after a failure."""
         self._ask(lambda watcher: True)
+        self._prometheus.poke()
 
     def _ask(self, chosen: Callable[[Watcher], bool]) -> Mapping[object, float]:
         """Start a round of the chosen watchers; returns those worth waiting for, with the times of asking."""

@@ -15,6 +15,7 @@ from etcdtui.model.backups.locations import BackupCopy, Location, LocationView
 from etcdtui.model.cluster.history import History
 from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.cluster.probe import Probe
+from etcdtui.model.cluster.recorded import Recorded
 from etcdtui.model.cluster.view import BACKUP_AGE, ClusterView, EndpointView, HostView
 from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.model.members import MemberList
@@ -53,6 +54,7 @@ class ClusterState:
         self._places: dict[Location, LocationView] = {}
         self._probes: Mapping[int, Probe] = {}
         self._history = History()
+        self._recorded = Recorded()
         self._speaking = ""
         self._voices = 0
         self._seen_from: tuple[str, ...] = ()
@@ -84,6 +86,7 @@ class ClusterState:
                 stored_openshift=self._stored_openshift,
                 probes=self._probes,
                 history=self._history,
+                recorded=self._recorded,
             )
 
     def wait(self, settled: Callable[[ClusterView], bool], timeout: float) -> ClusterView:
@@ -203,6 +206,11 @@ class ClusterState:
         with self._lock:
             others = {one: kept for one, kept in self._probes.items() if one != member_id}
             self._probes = others if probe is None else {**others, member_id: probe}
+        self._tell()
+
+    def set_recorded(self, recorded: Recorded) -> None:
+        with self._lock:
+            self._recorded = recorded
         self._tell()
 
     def add_place(self, place: Location) -> None:

@@ -34,6 +34,7 @@ from etcdtui.ui.messages import (
     LatencyChosen,
     MemberChosen,
     ProcedureMoved,
+    SpanChosen,
     TroubleChosen,
     ViewChanged,
 )
@@ -225,6 +226,10 @@ class EtcdTui(VerbActions):
     @on(TroubleChosen)
     def _trouble_chosen(self, event: TroubleChosen) -> None:
         self.tell(EtcdTuiError(event.problem.message, event.problem.hint))
+
+    @on(SpanChosen)
+    def _span_chosen(self, event: SpanChosen) -> None:
+        self.cluster.look_back(event.seconds)
 
     @on(MemberChosen)
     @on(FindingChosen)

@@ -62,7 +62,7 @@ BACKUPS = [_key(*_COMPARE), _key(*_FIND)]  # hidden, because the footer has no r
 GRAPHS = [
     _key("right", "turn(1)", "Next", "The next graphs", show=True, shown_as="→"),
     _key("left", "turn(-1)", "Previous", "The previous graphs"),
-    _key("t", "span", "Time", "The last 2 minutes, 10 minutes or hour", show=True),
+    _key("t", "span", "Time", "Another span of time, from 2 minutes to 24 hours", show=True),
     _key("enter", "explain", "Details", "The latencies as numbers, and what they mean"),
 ]
 

@@ -73,6 +73,13 @@ class LatencyChosen(Message):
     """Explain the latencies."""
 
 
+@dataclass
+class SpanChosen(Message):
+    """The graphs show the last so many seconds."""
+
+    seconds: float
+
+
 Chosen = MemberChosen | FindingChosen | LatencyChosen
 
 

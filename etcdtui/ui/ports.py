@@ -50,6 +50,9 @@ class ClusterPort(Protocol):
     def refresh(self) -> None:
         """Query every source now; returns at once."""
 
+    def look_back(self, seconds: float, /) -> None:
+        """Choose the span of time that is read from Prometheus; returns at once."""
+
     def canonical_health(self) -> tuple[str, str, str]:
         """Host, the command lines as typed by hand, and their raw output. Blocks."""
 

@@ -10,6 +10,7 @@ BUILD = Path(__file__).parents[2] / "build"
 ETCD = BUILD / "etcd"
 KUBERNETES = BUILD / "rig/kubernetes"
 DEBIAN = BUILD / "rig/node"
+MONITORING = BUILD / "rig/monitoring"  # Debian's Prometheus and curl
 UP = BUILD / "rig/up"  # all that a running rig writes
 
 BALANCER = "192.0.2.1"

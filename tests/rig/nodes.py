@@ -22,6 +22,7 @@ from tests.rig.layout import (
     FILES,
     IMAGE,
     KUBERNETES,
+    MONITORING,
     NODES,
     PLAN,
     QUOTA,
@@ -96,7 +97,7 @@ def mount_root(node):
     # The overlays of containers cannot lie on another one.
     run("cp", "-a", DEBIAN / "var", var)
     run("mount", "--bind", var, node.at("/var"))
-    for folder in (KUBERNETES, ETCD, UP / "image"):
+    for folder in (KUBERNETES, ETCD, MONITORING, UP / "image"):
         run("mount", "--bind", "--mkdir", "-o", "ro", folder, node.at(f"/opt/{folder.name}"))
 
 

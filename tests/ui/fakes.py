@@ -407,6 +407,9 @@ class FakeCluster:
     def refresh(self) -> None:
         self.calls.append("refresh")
 
+    def look_back(self, seconds: float) -> None:
+        self.calls.append(f"look back {seconds:g}")
+
     def canonical_health(self) -> tuple[str, str, str]:
         self.calls.append("health")
         if self.hang is not None:

@@ -11,8 +11,11 @@ from frames import assert_frame
 
 from etcdtui.model.cluster.figures import TITLES
 from etcdtui.model.cluster.health import judge
-from etcdtui.model.cluster.history import FAILED, Event, Figure, History
+from etcdtui.model.cluster.history import FAILED, Event, Figure, History, Series
+from etcdtui.model.cluster.recorded import HOUR, STEPS, FiringAlert, Recorded
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.problems import Fault, Problem
+from etcdtui.model.readings import Reading
 from etcdtui.ui.dashboard.layout import GRAPHS, arrange
 from etcdtui.ui.graphs.sheet import SPANS, Choice, render
 from etcdtui.ui.rendering.ascii import to_ascii
@@ -33,6 +36,24 @@ def make_view() -> ClusterView:
                     value = FAILED
                 history = history.add(figure, f"masternode{number}", view.now - ago, value)
     return replace(view, history=history.add_events([Event(view.now - 38, True, "masternode2")]))
+
+
+def add_past(view: ClusterView, *spans: float, name: str = "etcdHighFsyncDurations") -> ClusterView:
+    """From Prometheus: the disk of masternode3 got slow 40 minutes ago, and masternode1 was elected."""
+    read = {}
+    for span in spans:
+        series = {}
+        for number in (1, 2, 3):
+            for figure in tuple(Figure)[1:]:
+                slow = 50 if number == 3 and figure is Figure.FSYNC else 1
+                points = tuple(
+                    (view.now - ago, USUAL[figure] * number * (slow if ago < 2400 else 1))
+                    for ago in range(int(span), -1, -STEPS[span])
+                )
+                series[figure, f"masternode{number}"] = Series(STEPS[span], points)
+        read[span] = Reading(History(series, (Event(view.now - 1800, True, "masternode1"),)), view.now)
+    alerts = (FiringAlert(view.now - 2340, name, "warning", ("masternode3",)),)
+    return replace(view, recorded=Recorded(Reading(alerts, view.now), read))
 
 
 def draw(view: ClusterView, choice: Choice, width: int = 76, height: int = 19) -> list[str]:
@@ -128,3 +149,44 @@ def test_graphs_give_way_to_urgent_findings() -> None:
 def test_first_screen_has_no_graphs_of_many_members() -> None:
     shown = [arrange(160, 60, members=n, latency=n + 2, selected=4, count=n).shown for n in (5, 6)]
     assert [GRAPHS in panes for panes in shown] == [True, False]
+
+
+async def test_graphs_open_with_the_hour_from_prometheus_and_t_asks_for_more() -> None:
+    async with driven(add_past(make_view(), HOUR)) as it:
+        await it.press("5")
+        assert_frame(it.app, "graphs-prometheus-80x24")
+        await it.press("t", "t")
+        assert it.cluster.calls[-2:] == ["look back 21600", "look back 86400"]
+        waiting = it.text
+        await it.look(add_past(make_view(), HOUR, 24 * HOUR))
+        assert "(last 24 h)" in it.text and "Asking" in waiting and "Asking" not in it.text
+        await it.press("t")
+        assert "(last 2 min)" in it.text
+
+
+def test_silent_prometheus_takes_one_line_and_its_alerts_go() -> None:
+    view = add_past(make_view())
+    failed = view.recorded.alerts.failed(Problem(Fault.ODD, "Why.\x1b[31m " * 30), view.now)
+    lines = draw(replace(view, recorded=Recorded(failed)), Choice(Figure.FSYNC, SPANS[0], colour=True))
+    assert [line.startswith("Why.") for line in lines] == [False] * 18 + [True]
+    assert "etcdHigh" not in "".join(lines) and "\x1b" not in "".join(lines)
+
+
+@pytest.mark.parametrize("size", [(36, 9), (36, 11), (76, 19), (156, 46)])
+@pytest.mark.parametrize("span", [120, *STEPS])
+def test_figures_from_prometheus_alone_fit(size: tuple[int, int], span: float) -> None:
+    view = add_past(fakes.healthy(), *STEPS, name="etcd\x1b[31m" * 50)
+    lines = draw(view, Choice(Figure.FSYNC, span, colour=False), *size)
+    assert len(lines) <= size[1] and max(map(len, lines)) <= size[0]
+    assert ("333" in "".join(lines) or size[0] < 76) and "\x1b" not in "".join(lines)
+
+
+async def test_first_screen_shows_the_hour_only_while_an_alert_fires() -> None:
+    view = add_past(make_view(), HOUR)
+    quiet = replace(view, recorded=replace(view.recorded, alerts=Reading((), view.now)))
+    async with driven(view, (160, 50)) as it:
+        assert "(last 1 h)" in it.text
+        await it.look(quiet)
+        assert "(last 2 min)" in it.text
+        await it.press("5")
+        assert "(last 1 h)" in it.text

@@ -14,6 +14,7 @@ from math import inf
 KEPT = 3600.0  # seconds
 MOST_EVENTS = 100
 MISSED = 3.5  # steps without a point, after which the figure is not known
+LATE = 90.0  # seconds by which Prometheus may date an election later than it was
 FAILED = inf  # the value of a read that got no answer: worse than any other
 
 Point = tuple[float, float]  # epoch seconds, value
@@ -42,6 +43,17 @@ class Series:
 
     def until(self, at: float) -> Series:
         return Series(self.step, self.points[: bisect_left(self.points, (at, inf))])
+
+    def drop_covered(self, finer: Series | None) -> Series:
+        """Only the points of times of which ``finer`` knows nothing."""
+        known = finer.points if finer else ()
+        if not known:
+            return self
+
+        def is_covered(at: float) -> bool:
+            return bisect_left(known, (at - self.step,)) < bisect_left(known, (at, inf))
+
+        return Series(self.step, tuple(point for point in self.points if not is_covered(point[0])))
 
     def current(self, now: float) -> float | None:
         """The last value, unless it is outdated."""
@@ -89,6 +101,16 @@ class History:
 
     def add_events(self, events: Iterable[Event]) -> History:
         return replace(self, events=tuple(sorted((*self.events, *events))[-MOST_EVENTS:]))
+
+    def join_events(self, recorded: History) -> tuple[Event, ...]:
+        """With the elections from Prometheus that were not seen here, oldest first."""
+        seen = [event for event in self.events if event.election]
+        unseen = (
+            event
+            for event in recorded.events
+            if not any(one.subject == event.subject and abs(event.at - one.at) <= LATE for one in seen)
+        )
+        return tuple(sorted((*self.events, *unseen)))
 
     def add_term(self, member: str, at: float, term: int, leader: str) -> History:
         """A term that is new to all members is an election. It need not be higher: a restore resets it."""

@@ -18,6 +18,7 @@ from etcdtui.model.cluster.latency import SLOW_FLUSH, LatencySeries, ReadTimes
 from etcdtui.model.cluster.platform import ApiFacts, HostFacts
 from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.cluster.reach import Reach
+from etcdtui.model.cluster.recorded import Recorded
 from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.model.members import DiskMetrics, EndpointStatus, Member, MemberList
 from etcdtui.model.readings import Reading
@@ -107,6 +108,7 @@ class ClusterView:
     stored_openshift: ClusterVersion = field(default_factory=ClusterVersion)
     probes: Mapping[int, Probe] = field(default_factory=dict, hash=False)  # of unhealthy members, by ID
     history: History = field(default_factory=History, hash=False, repr=False)
+    recorded: Recorded = field(default_factory=Recorded, hash=False, repr=False)
 
     @property
     def openshift(self) -> ClusterVersion:

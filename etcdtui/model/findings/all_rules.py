@@ -22,6 +22,7 @@ from etcdtui.model.findings import (
 )
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Rule, Severity
+from etcdtui.model.findings.firing import explain_alerts
 from etcdtui.model.findings.slow_leader import offer_handover
 from etcdtui.text import clean
 
@@ -45,7 +46,8 @@ def find(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
     other = keeper(view)
     # A hosted control plane has none of the parts that the other rules check.
     rules = quorum.RULES if other is not None and other.hosted and not health.members else RULES
-    found = merge_effects([finding for rule in rules for finding in _apply(rule, view, health)])
+    own = [finding for rule in rules for finding in _apply(rule, view, health)]
+    found = merge_effects([*own, *explain_alerts(view, own)])
     return tuple(sorted(found, key=lambda f: (_ORDER[f.severity], f.code.rank, f.key)))
 
 

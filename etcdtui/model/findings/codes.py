@@ -44,6 +44,7 @@ class Code(StrEnum):
     QUOTA_LOW = "quota-low", 3
     FRAGMENTED = "fragmented", 5
     DATABASE_GROWS = "database-grows", 3
+    ALERT_FIRING = "alert-firing", 3
     API_UNAVAILABLE = "api-unavailable", 3
     API_UNAUTHENTICATED = "api-unauthenticated", 3
     OPERATOR_DEGRADED = "operator-degraded", 4

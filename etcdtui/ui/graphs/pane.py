@@ -10,10 +10,19 @@ from textual.geometry import Region
 from textual.strip import Strip
 from textual.widget import Widget
 
+from etcdtui.model.cluster.history import Figure
 from etcdtui.text import age
 from etcdtui.ui import bindings
-from etcdtui.ui.graphs.sheet import FIGURES, SPANS, Choice, choose_figures, choose_span, render
-from etcdtui.ui.messages import LatencyChosen
+from etcdtui.ui.graphs.sheet import (
+    FIGURES,
+    Choice,
+    choose_figure,
+    choose_figures,
+    choose_span,
+    list_spans,
+    render,
+)
+from etcdtui.ui.messages import LatencyChosen, SpanChosen
 from etcdtui.ui.rendering.ascii import needs_ascii
 from etcdtui.ui.rendering.styled_text import Line, as_text, palette_of, to_strip
 from etcdtui.ui.screen_state import ScreenState
@@ -29,7 +38,7 @@ class GraphsPane(Widget, can_focus=True):
         super().__init__(id="graphs", classes="pane")
         self.display = False
         self._state: ScreenState | None = None
-        self._figure = FIGURES[0]
+        self._figure: Figure | None = None  # None: the first that has a past
         self._span: float | None = None  # None: it grows with the history
         self._lines: list[Line] = []
 
@@ -47,14 +56,21 @@ class GraphsPane(Widget, can_focus=True):
     def on_show(self) -> None:
         self._draw()
 
-    def action_turn(self, pages: int) -> None:
-        shown = choose_figures(self._figure, *self.size)
-        self._figure = FIGURES[(FIGURES.index(shown[0]) + pages * len(shown)) % len(FIGURES)]
+    def watch_has_focus(self, _has_focus: bool) -> None:
+        super().watch_has_focus(_has_focus)
         self._draw()
+
+    def action_turn(self, pages: int) -> None:
+        if self._state is not None:
+            shown = choose_figures(self._figure or choose_figure(self._state), *self.size)
+            self._figure = FIGURES[(FIGURES.index(shown[0]) + pages * len(shown)) % len(FIGURES)]
+            self._draw()
 
     def action_span(self) -> None:
         if self._state is not None:
-            self._span = SPANS[(SPANS.index(self._span or choose_span(self._state)) + 1) % len(SPANS)]
+            spans, shown = list_spans(self._state), self._span or choose_span(self._state, self.has_focus)
+            self._span = next((span for span in spans if span > shown), spans[0])
+            self.post_message(SpanChosen(self._span))
             self._draw()
 
     def action_explain(self) -> None:
@@ -64,14 +80,15 @@ class GraphsPane(Widget, can_focus=True):
         width, height = self.size
         if self._state is None or not self.display or not width:
             return
-        span = self._span or choose_span(self._state)
-        choice = Choice(self._figure, span, colour=not (self.app.no_color or needs_ascii()))
+        span = self._span or choose_span(self._state, self.has_focus)
+        figure = self._figure or choose_figure(self._state)
+        choice = Choice(figure, span, colour=not (self.app.no_color or needs_ascii()))
         old, self._lines = self._lines, render(self._state, choice, width, height)
         for row in range(height):
             if old[row : row + 1] != self._lines[row : row + 1]:
                 self.refresh(Region(0, row, width, 1))
-        shown = choose_figures(self._figure, width, height)
-        pages = " ".join(f"({figure})" if figure in shown else figure for figure in FIGURES)
+        shown = choose_figures(figure, width, height)
+        pages = " ".join(f"({one})" if one in shown else one for one in FIGURES)
         titles = f"5 Graphs (last {age(span)})", "" if shown == FIGURES else pages
         if titles != (self.border_title, self.border_subtitle):  # setting them repaints everything
             self.border_title, self.border_subtitle = titles

@@ -16,7 +16,8 @@ from etcdtui.ui.rendering.styled_text import Line, Role
 COLOURS = (Role.FIRST_LINE, Role.SECOND_LINE, Role.THIRD_LINE, Role.PLAIN, Role.KEY)
 SIGNS = "123456789abcdefghijklmnopqrstuvwyz"
 LABEL = 5  # cells of a value on the axis; the same in all graphs, so that their times are aligned
-TICKS = (30, 60, 120, 300, 600, 900, 1800)  # seconds between two times on the axis
+TICKS = (30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200)  # seconds between two times
+ALERT = ("A", Role.WARN)
 
 # plotext is given a role's number as its colour, which is read back from its output.
 _ROLES = tuple(Role)
@@ -25,7 +26,8 @@ _COLOURED = re.compile(r"(?:\x1b\[38;5;(\d+)m)?([^\x1b]+)|\x1b\[0m")
 
 @dataclass(frozen=True, slots=True)
 class Graph:
-    """``lines``: by the place of the member. ``dots``: fine lines, which only their colours tell apart."""
+    """``lines``: by the place of the member. ``dots``: fine lines, which only their colours tell apart.
+    ``earlier``: lines from Prometheus. ``alerts``: the times at which firing alerts began."""
 
     figure: Figure
     lines: tuple[tuple[int, Series], ...]
@@ -34,6 +36,8 @@ class Graph:
     start: float
     end: float
     dots: bool
+    earlier: tuple[tuple[int, Series], ...] = ()
+    alerts: tuple[float, ...] = ()
 
 
 def style_member(place: int) -> tuple[str, Role]:
@@ -72,27 +76,31 @@ def draw(graph: Graph, width: int, height: int) -> tuple[Line, ...]:
         if value <= high:
             plotext.horizontal_line(scale(value), _ROLES.index(Role.MUTED))
             write(f"{name} {format_value(graph.figure, value)} ", graph.start, value, Role.WARN)
-    for event in graph.events:
-        plotext.vertical_line(event.at - graph.start, _ROLES.index(style_event(event)[1]))
+    marks = [(event.at, *style_event(event)) for event in graph.events]
+    marks += [(at, *ALERT) for at in graph.alerts]
+    for at, _, role in marks:
+        plotext.vertical_line(at - graph.start, _ROLES.index(role))
+    lines = (*graph.earlier, *graph.lines)
+    last = dict(sorted((place, series.points[-1]) for place, series in lines))
     # The highest line is drawn last: where lines meet, it is the one that matters.
-    for place, series in sorted(graph.lines, key=lambda line: max(value for _, value in line[1].points)):
+    for place, series in sorted(lines, key=lambda line: max(value for _, value in line[1].points)):
         sign, role = style_member(place)
         for failed, marker in ((False, "braille" if graph.dots else sign), (True, "×")):
             peaks = find_peaks((p for p in series.points if (p[1] == FAILED) is failed), span / columns)
             for run in _split_at_gaps(peaks, max(MISSED * series.step, 2 * span / columns)):
                 times, values = [at - graph.start for at, _ in run], [scale(value) for _, value in run]
                 plotext.plot(times, values, marker=marker, color=_ROLES.index(role))
-        write(sign, *series.points[-1], role)
-    for event in graph.events:
-        sign, role = style_event(event)
-        write(sign, event.at, low, role)
+        write(sign, *last[place], role)
+    for at, sign, role in marks:
+        write(sign, at, low, role)
     return tuple(_parse_line(line) for line in plotext.build().splitlines())
 
 
 def _choose_values(graph: Graph) -> list[float]:
     """The values on the axis, which includes the first limit. Latencies go by powers of ten from 1 ms:
     a member at 800 ms would press the others flat."""
-    values = [value for _, series in graph.lines for _, value in series.points if value != FAILED]
+    lines = (*graph.earlier, *graph.lines)
+    values = [value for _, series in lines for _, value in series.points if value != FAILED]
     limit = graph.limits[0][1] if graph.limits else 0.0
     most = max([*values, limit])
     if graph.figure in LATENCY_LIMITS:
@@ -106,7 +114,8 @@ def _choose_values(graph: Graph) -> list[float]:
 def _choose_times(graph: Graph, columns: int) -> Iterator[tuple[float, str]]:
     """Round times of the clock, far enough apart for their labels."""
     apart = next((tick for tick in TICKS if tick * columns >= 12 * (graph.end - graph.start)), TICKS[-1])
-    for at in range(ceil(graph.start / apart) * apart, int(graph.end) + 1, apart):
+    zone = time.localtime(graph.end).tm_gmtoff
+    for at in range(ceil((graph.start + zone) / apart) * apart - zone, int(graph.end) + 1, apart):
         yield at - graph.start, time.strftime("%H:%M:%S" if apart < 60 else "%H:%M", time.localtime(at))
 
 

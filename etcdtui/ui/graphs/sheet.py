@@ -7,10 +7,11 @@ from dataclasses import dataclass, replace
 from math import ceil
 
 from etcdtui.model.cluster.figures import TITLES, describe_event, find_limits, format_value
-from etcdtui.model.cluster.history import KEPT, Event, Figure
-from etcdtui.model.cluster.view import Transport
-from etcdtui.text import clean
-from etcdtui.ui.graphs.plot import COLOURS, Graph, draw, style_event, style_member
+from etcdtui.model.cluster.history import KEPT, Event, Figure, History
+from etcdtui.model.cluster.recorded import HOUR, STEPS
+from etcdtui.model.cluster.view import ClusterView, Transport
+from etcdtui.text import age, clean
+from etcdtui.ui.graphs.plot import ALERT, COLOURS, Graph, draw, style_event, style_member
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, first_of, muted, width_of, wrap
 from etcdtui.ui.rendering.symbols import short_names
 from etcdtui.ui.screen_state import ScreenState
@@ -46,36 +47,79 @@ def choose_figures(figure: Figure, width: int, height: int) -> tuple[Figure, ...
     return FIGURES[first : first + columns * rows]
 
 
-def choose_span(state: ScreenState) -> float:
-    """The shortest that shows all that is known."""
+def choose_figure(state: ScreenState) -> Figure:
+    """The first page. Reads have no past in Prometheus."""
+    return Figure.FSYNC if state.view.recorded.get_span(HOUR).value else Figure.READ
+
+
+def list_spans(state: ScreenState) -> list[float]:
+    """Shortest first; the long ones once Prometheus has answered."""
+    return sorted({*SPANS, *(STEPS if state.view.recorded.alerts.at is not None else ())})
+
+
+def choose_span(state: ScreenState, opened: bool) -> float:
+    """Prometheus's hour if the user opened the graphs or an alert fires, else the shortest that shows all
+    own figures."""
+    recorded = state.view.recorded
+    if recorded.get_span(HOUR).value and (opened or recorded.list_firing(state.view.now)):
+        return HOUR
     known = state.view.now - (state.view.history.began or state.view.now)
     return next((span for span in SPANS if span >= known + SHIFT), KEPT)
 
 
 def render(state: ScreenState, choice: Choice, width: int, height: int) -> list[Line]:
-    history = state.view.history
-    if not history.series:
-        return [muted("No figures yet.")]
-    end = ceil(state.view.now / SHIFT) * SHIFT
+    view, history = state.view, state.view.history
+    past = view.recorded.get_span(choice.span).value or view.recorded.get_span(HOUR).value or History()
+    notes = _tell_of_prometheus(view, choice.span, width) if height > HIGH else []
+    if not history.series and not past.series:
+        return [muted("No figures yet."), *notes]
+    end = ceil(view.now / SHIFT) * SHIFT
     start = end - choice.span
     # Former members follow the present ones, which thus keep their signs.
-    former = sorted({name for (_, name), one in history.series.items() if one.points[-1][0] >= start})
+    every = (*history.series.items(), *past.series.items())
+    former = sorted({name for (_, name), one in every if one.points[-1][0] >= start})
     names = [row.member.label for row in state.health.members]
     names += [name for name in former if name not in names]
-    events = tuple(event for event in history.events if start <= event.at <= end)
+    events = tuple(event for event in history.join_events(past) if start <= event.at <= end)
+    alerts = tuple(one.since for one in view.recorded.list_firing(view.now) if start <= one.since <= end)
     dots = choice.colour and len(names) <= len(COLOURS)
     lines = first_of(wrap(_name_members(names), width), 3, width)
     columns, rows = count_graphs(width, height)
-    wide, high = (width - GAP * (columns - 1)) // columns, max(1, (height - len(lines) - 1) // rows)
+    wide = (width - GAP * (columns - 1)) // columns
+    high = max(1, (height - len(lines) - len(notes) - 1) // rows)
     blocks = []
     for figure in choose_figures(choice.figure, width, height):
-        found = tuple((names.index(name), one) for name, one in history.select(figure, start).items())
-        graph = Graph(figure, found, find_limits(figure, state.health), events, start, end, dots)
+        own = history.select(figure, start)
+        rest = {name: one.drop_covered(own.get(name)) for name, one in past.select(figure, start).items()}
+        found = tuple((names.index(name), one) for name, one in own.items())
+        earlier = tuple((names.index(name), one) for name, one in rest.items() if one.points)
+        limits = find_limits(figure, state.health)
+        graph = Graph(figure, found, limits, events, start, end, dots, earlier, alerts)
         blocks.append(_render_graph(state, graph, wide, high))
     for first in range(0, len(blocks), columns):
         for parts in zip(*blocks[first : first + columns], strict=True):
             lines.append(tuple(span for part in parts for span in _pad(part, wide + GAP)))
-    return [*lines, *first_of(wrap(_name_events(events), width), 1, width)]
+    return [*lines, *first_of(wrap(_name_events(events), width), 1, width), *notes]
+
+
+def _tell_of_prometheus(view: ClusterView, span: float, width: int) -> list[Line]:
+    """Its firing alerts, oldest first, and why figures are missing."""
+    alerts, past = view.recorded.alerts, view.recorded.get_span(span)
+    spans: list[Span] = []
+    for alert in view.recorded.list_firing(view.now):
+        lasts = view.now - alert.since
+        clock = time.strftime(" since %H:%M,", time.localtime(alert.since)) if 0 <= lasts < 24 * HOUR else ""
+        spans += [ALERT, (f" {clean(alert.name, 60)}{clock} for {age(lasts)}  ", Role.PLAIN)]
+    lines = first_of(wrap(tuple(spans), width), 2, width) if spans else []
+    if problem := alerts.problem or past.problem:
+        note = clean(problem.message)
+    elif alerts.at is None:
+        note = ""
+    elif past.value is None:
+        note = f"Asking Prometheus for the last {age(max(span, HOUR))}."
+    else:
+        note = "Prometheus fires no alert about etcd." if not spans else ""
+    return [*lines, *first_of(wrap(muted(note), width), 1, width)] if note else lines
 
 
 def _render_graph(state: ScreenState, graph: Graph, width: int, height: int) -> list[Line]:
@@ -88,8 +132,10 @@ def _render_graph(state: ScreenState, graph: Graph, width: int, height: int) -> 
         over = value is not None and graph.limits and value > graph.limits[0][1]
         words = format_value(graph.figure, value)
         title += [(f"  {sign}:", role), (f"▲{words}", Role.WARN) if over else (words, Role.PLAIN)]
+    if graph.figure is Figure.READ and state.view.recorded.get_span(HOUR).value:
+        title.append(("  not in Prometheus", Role.MUTED))
     lines = wrap(tuple(title), width)
-    if not graph.lines:
+    if not graph.lines and not graph.earlier:
         by_etcdctl = any(endpoint.way is Transport.ETCDCTL for endpoint in state.view.endpoints)
         lines.append(muted("Not measured: etcd is asked by etcdctl." if by_etcdctl else "No samples yet."))
     elif width >= NARROWEST and height - len(lines) >= LOWEST:

@@ -10,12 +10,13 @@ import pytest
 from etcdtui.model.cluster.health import Level, judge
 from etcdtui.model.cluster.latency import LatencySeries
 from etcdtui.model.cluster.member_state import is_slow
+from etcdtui.model.cluster.recorded import FiringAlert, Recorded
 from etcdtui.model.cluster.view import ClusterView, EndpointView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.all_rules import find
 from etcdtui.model.findings.codes import Code
-from etcdtui.model.findings.finding import Finding
+from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.findings.headline import headline
 from etcdtui.model.members import DiskMetrics, MethodCalls, PeerRoundTrip, Timing
 from etcdtui.model.readings import Reading
@@ -89,6 +90,32 @@ def test_condition_of_an_alert_is_one_finding_of_two_lines(first: EndpointView, 
 )
 def test_single_stall_or_few_samples_are_no_finding(first: EndpointView) -> None:
     assert list_alerts(first) == []
+
+
+def fire(name: str, *first: EndpointView) -> tuple[Finding, ...]:
+    alerts = Reading((FiringAlert(NOW - 600, name, "critical"),), NOW)
+    view = replace(build_view(*first), recorded=Recorded(alerts))
+    return find(view, judge(view))
+
+
+@pytest.mark.parametrize(
+    ("name", "first"),
+    [
+        (Alert.FSYNC.value, flushing(1, 0.15)),
+        ("etcdGRPCRequestsSlow", measure(1, writes=Timing(30, 6.0, 7.0))),
+    ],
+)
+def test_firing_alert_is_evidence_of_its_finding(name: str, first: EndpointView) -> None:
+    findings = fire(name, first)
+    assert [name in one.evidence for one in findings if one.alert] == [True]
+    assert Code.ALERT_FIRING not in [one.code for one in findings]
+
+
+@pytest.mark.parametrize(("name", "topic"), [(Alert.FSYNC.value,) * 2, ("etcdOwn\x1b[31m", "alerts")])
+def test_firing_alert_without_a_finding_is_a_warning_that_names_its_help(name: str, topic: str) -> None:
+    (finding,) = (one for one in fire(name) if one.code is Code.ALERT_FIRING)
+    assert finding.severity is Severity.WARNING and "\x1b" not in finding.sentence
+    assert finding.next_step.endswith(f"help {topic}")
 
 
 def test_lost_quorum_names_the_alerts_of_its_effects() -> None:

@@ -1,0 +1,34 @@
+"""Findings for the alerts that OpenShift's Prometheus fires."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.alerts import Alert
+from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.finding import Finding, Severity
+from etcdtui.text import age, clean, listed
+
+# By the names that Prometheus gives; up to OpenShift 4.21 one alert covers reads and writes.
+_KNOWN: dict[str, tuple[Alert, ...]] = {alert.value: (alert,) for alert in Alert}
+_KNOWN["etcdGRPCRequestsSlow"] = (Alert.READS_SLOW, Alert.WRITES_SLOW)
+
+
+def explain_alerts(view: ClusterView, own: Sequence[Finding]) -> Iterator[Finding]:
+    """Each is an effect of the findings in ``own`` that are about the same.
+
+    Never critical: an alert lasts for minutes after its cure, and etcd itself says how it is now.
+    """
+    for alert in view.recorded.list_firing(view.now):
+        name, same = clean(alert.name, 60), _KNOWN.get(alert.name, ())
+        where = f" for {clean(listed(alert.members), 120)}" if alert.members else ""
+        yield Finding(
+            Code.ALERT_FIRING,
+            f"alert-{name}",
+            Severity.WARNING if alert.severity in ("critical", "warning") else Severity.ADVICE,
+            f"{name} fires{where}; it began {age(view.now - alert.since)} ago.",
+            f"Its severity in Prometheus: {clean(alert.severity, 20) or 'none'}.",
+            f"5 shows the last hours. What to do: etcdtui help {name if same else 'alerts'}",
+            effect_of=tuple(finding.key for finding in own if finding.alert in same),
+        )

@@ -1,0 +1,165 @@
+"""Alerts and past figures from a genuine Prometheus that scrapes the nodes, through the genuine API."""
+
+import json
+import time
+from contextlib import contextmanager
+from dataclasses import replace
+
+import pytest
+import yaml
+
+from etcdtui.config.clusters import ClusterConfig
+from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.history import Figure, History
+from etcdtui.model.cluster.recorded import HOUR, STEPS
+from etcdtui.model.findings.all_rules import find
+from etcdtui.model.findings.codes import Code
+from etcdtui.model.problems import Fault
+from etcdtui.monitoring.cluster import Cluster
+from etcdtui.openshift.prometheus import FIGURES, NAMESPACE, PODS, SCRAPE
+from tests.rig import nodes, openshift
+from tests.rig.driving import etcdctl, kubectl, read_statuses, wait
+from tests.rig.layout import IMAGE, NODES, PLAN, QUOTA
+
+pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
+
+POD, NODE, ROOT = PODS[1], NODES[1], "/opt/monitoring"  # the first replica is missing
+NAMES = [node.name for node in NODES]
+# OpenShift's rule, with a limit that every disk exceeds.
+FLUSHES = 'histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd"}[5m])) > 0'
+RULES = [
+    {"alert": "etcdHighFsyncDurations", "expr": FLUSHES, "for": "2s", "labels": {"severity": "critical"}},
+    {"alert": "etcdNoLeader", "expr": "up", "for": "1d"},  # only pending
+    {"alert": "Watchdog", "expr": "vector(1)"},
+]
+
+
+def start_prometheus():
+    """With the labels that OpenShift gives to etcd's series."""
+    tls = {"ca_file": "/pki/ca.crt", "cert_file": "/pki/api.crt", "key_file": "/pki/api.key"}
+    targets = [{"targets": [f"{n.address}:{n.client}"], "labels": {"pod": f"etcd-{n.name}"}} for n in NODES]
+    settings = {
+        "global": {"scrape_interval": "3s", "evaluation_interval": "3s"},
+        "rule_files": ["rules.yaml"],
+        "scrape_configs": [
+            {"job_name": "etcd", "scheme": "https", "tls_config": tls, "static_configs": targets}
+        ],
+    }
+    nodes.write(NODE, "/etc/prometheus/settings.yaml", yaml.safe_dump(settings))
+    nodes.write(
+        NODE, "/etc/prometheus/rules.yaml", yaml.safe_dump({"groups": [{"name": "etcd", "rules": RULES}]})
+    )
+    folders = {
+        "programs": (ROOT, ROOT),
+        "settings": ("/etc/prometheus", "/settings"),
+        "pki": (nodes.PKI, "/pki"),
+    }
+    libraries = ":".join(f"{ROOT}/{path.relative_to(NODE.at(ROOT))}" for path in list_libraries())
+    options = ["--config.file=/settings/settings.yaml", "--web.listen-address=127.0.0.1:9090"]
+    container = {
+        "name": "prometheus",
+        "image": IMAGE,
+        "command": [f"{ROOT}/usr/bin/prometheus", *options, "--storage.tsdb.path=/tmp/data"],
+        "env": [
+            {"name": "PATH", "value": f"/usr/bin:{ROOT}/usr/bin"},
+            {"name": "LD_LIBRARY_PATH", "value": libraries},
+        ],
+        "volumeMounts": [{"name": name, "mountPath": inside} for name, (_, inside) in folders.items()],
+    }
+    spec = {
+        "nodeName": NODE.name,
+        "hostNetwork": True,
+        "automountServiceAccountToken": False,
+        "terminationGracePeriodSeconds": 1,
+        "containers": [container],
+        "volumes": [{"name": name, "hostPath": {"path": path}} for name, (path, _) in folders.items()],
+    }
+    kubectl.apply(
+        openshift.make_namespace(NAMESPACE),
+        openshift.make_object("v1", "ServiceAccount", "default", {"namespace": NAMESPACE}),
+        openshift.make_object("v1", "Pod", POD, {"namespace": NAMESPACE}, spec=spec),
+    )
+
+
+def list_libraries():
+    return [*NODE.at(ROOT).glob("usr/lib/*-linux-gnu"), *NODE.at(ROOT).glob("lib/*-linux-gnu")]
+
+
+@pytest.fixture
+def prometheus(rig):
+    start_prometheus()
+    yield
+    kubectl("delete", "pod", "-n", NAMESPACE, POD, "--wait=false")
+
+
+def query(expression):
+    """Asked without the program; empty while Prometheus starts."""
+    curl = ("curl", "-sfG", "http://localhost:9090/api/v1/query", "--data-urlencode", f"query={expression}")
+    answer = kubectl("exec", "-n", NAMESPACE, POD, "--", *curl, check=False)
+    return json.loads(answer)["data"]["result"] if answer else []
+
+
+@contextmanager
+def watch(kubeconfig, folder):
+    config = ClusterConfig("rig", discover=True, kubeconfig=str(kubeconfig), reach="api", read_only=True)
+    cluster = Cluster(config, folder)
+    cluster.start()
+    cluster.follow_prometheus()
+    try:
+        yield cluster
+    finally:
+        cluster.close()
+
+
+def move_leader():
+    """Returns the name of the new one."""
+    statuses = read_statuses()
+    node, status = next(
+        (n, s) for n, s in zip(NODES, statuses, strict=True) if s["header"]["member_id"] != s["leader"]
+    )
+    etcdctl("move-leader", f"{status['header']['member_id']:x}")
+    return node.name
+
+
+def read_whole(cluster, span, winner, moved):
+    """The span's history, once it has every line and that election."""
+
+    def read():
+        past = cluster.view().recorded.get_span(span).value or History()
+        is_marked = any(event.subject == winner and event.at >= moved for event in past.events)
+        if is_marked and set(past.series) == {(figure, name) for figure in FIGURES for name in NAMES}:
+            return past
+        cluster.refresh()
+        return None
+
+    cluster.look_back(span)
+    return wait(read)
+
+
+def test_prometheus_tells_what_happened_before_the_start(prometheus, tmp_path):
+    began = time.time()
+    kubectl("create", "serviceaccount", "viewer")
+    rights = "--resource=pods,nodes,etcds,clusteroperators,clusterversions"
+    kubectl("create", "clusterrole", "viewer", "--verb=get,list", rights)
+    kubectl(
+        "create", "clusterrolebinding", "viewer", "--clusterrole=viewer", "--serviceaccount=default:viewer"
+    )
+    with watch(kubectl.log_in("default", "viewer", tmp_path / "kubeconfig"), tmp_path / "viewer") as cluster:
+        wait(lambda: (problem := cluster.view().recorded.alerts.problem) and problem.fault is Fault.RIGHTS)
+
+    wait(lambda: query(f"etcd_server_is_leader offset {SCRAPE + 1}s == 1"))
+    moved, winner = time.time(), move_leader()
+    wait(lambda: len(query('ALERTS{alertname="etcdHighFsyncDurations",alertstate="firing"}')) == len(NODES))
+    with watch(PLAN.kubeconfig, tmp_path / "admin") as cluster:
+        for span in STEPS:
+            past = read_whole(cluster, span, winner, moved)
+            for name in NAMES:
+                assert 0 < past.series[Figure.FSYNC, name].points[-1][1] < 10
+                assert 2**16 < past.series[Figure.DATABASE, name].points[-1][1] < 2 * QUOTA
+        view = cluster.view()
+        assert view.recorded.get_span(HOUR).value.began < view.started
+        (alert,) = view.recorded.alerts.value
+    assert (alert.name, alert.severity, list(alert.members)) == ("etcdHighFsyncDurations", "critical", NAMES)
+    assert began - SCRAPE < alert.since < view.started
+    alone = replace(view, endpoints=())  # a slow disk of this machine would be the alert's cause
+    assert Code.ALERT_FIRING in [finding.code for finding in find(alone, judge(alone))]

@@ -1,0 +1,178 @@
+"""Prometheus's answers, and the watcher that asks for them. The queries are proven on the rig."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import replace
+
+import pytest
+
+from etcdtui.config.clusters import ClusterConfig
+from etcdtui.errors import EtcdTuiError, Forbidden, KubeletSilent, PodMissing, UnexpectedOutput
+from etcdtui.model.cluster.history import Event, Figure, History, Series
+from etcdtui.model.cluster.platform import ApiFacts
+from etcdtui.model.cluster.recorded import FRESH_ALERTS, HOUR, FiringAlert, Recorded
+from etcdtui.model.problems import Fault, Problem
+from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
+from etcdtui.monitoring.watchers.prometheus_watcher import EVERY, SELDOM, PrometheusWatcher
+from etcdtui.openshift.prometheus import MOST_SERIES, PODS, parse_alerts, parse_elections, parse_figure
+from etcdtui.remote.kubernetes.pod_runner import PodRunner
+from etcdtui.remote.runner import Completed
+
+NOW = 1_800_000_000.0
+CONFIG = ClusterConfig("prod", kubeconfig="kubeconfig")
+
+
+def write_answer(*results: dict[str, object]) -> bytes:
+    return json.dumps({"status": "success", "data": {"result": results}}).encode()
+
+
+def write_alert(name: str, since: int, **labels: str) -> dict[str, object]:
+    return {"metric": {"alertname": name, **labels}, "value": [NOW, str(since)]}
+
+
+def write_series(values: dict[int, object], **labels: str) -> dict[str, object]:
+    return {"metric": labels, "values": [[at, str(value)] for at, value in values.items()]}
+
+
+def test_alerts_of_one_name_are_one_with_the_first_time_and_worst_severity() -> None:
+    answer = write_answer(
+        write_alert("etcdA", 300, severity="warning", pod="etcd-b"),
+        write_alert("etcdA", 400, severity="critical", pod="etcd-a"),
+        write_alert("etcdB", 200, severity="info", pod="etcd-operator-5d8f"),
+    )
+    first, second = parse_alerts(answer)
+    assert first == FiringAlert(200, "etcdB", "info")
+    assert second == FiringAlert(300, "etcdA", "critical", ("a", "b"))
+
+
+def test_figure_has_only_numbers_and_only_known_peers() -> None:
+    answer = write_answer(
+        write_series({30: 0.5, 60: "NaN", 90: "+Inf", 120: -1, 0: 0.25}, pod="etcd-a"),
+        write_series({30: "NaN"}, pod="etcd-c"),
+        write_series({30: 0.1}, To="b0"),
+        write_series({30: 0.1}, To="dead"),
+    )
+    found = parse_figure(answer, HOUR, {"b0": "b"})
+    assert found == {"a": Series(30, ((0, 0.25), (30, 0.5))), "b": Series(30, ((30, 0.1),))}
+
+
+def test_new_and_reelected_leaders_are_elections_but_the_first_is_not() -> None:
+    a = write_series({0: 1, 30: 1, 60: 1, 210: 4}, pod="etcd-a")
+    b = write_series({60: 2, 90: 2, 150: 2, 180: 3}, pod="etcd-b")
+    found = parse_elections(write_answer(a, b))
+    assert found == [Event(60, True, "b"), Event(180, True, "b"), Event(210, True, "a")]
+
+
+def test_election_that_was_seen_here_is_marked_once() -> None:
+    own = History(events=(Event(1000, True, "a"),))
+    recorded = History(events=(Event(500, True, "a"), Event(1040, True, "a"), Event(1070, True, "b")))
+    assert [event.at for event in own.join_events(recorded)] == [500, 1000, 1070]
+
+
+def test_recorded_points_fill_only_the_times_without_own_ones() -> None:
+    recorded = Series(30, tuple((at, 1) for at in range(0, 300, 30)))
+    own = Series(10, tuple((at, 2) for at in (95, 105, 115, 125, 265)))
+    assert [at for at, _ in recorded.drop_covered(own).points] == [0, 30, 60, 90, 180, 210, 240]
+
+
+@pytest.mark.parametrize(
+    "answer",
+    [
+        b"",
+        b"Service Unavailable\x1b[31m",
+        b'{"status": "error", "error": "query timed out\\u001b[31m"}',
+        b'{"data": {"result": [{"metric": {"pod": 1}}]}}',
+        b'{"data": {"result": [{"metric": {"pod": "\xff"}}]}}',
+        b'{"deep": ' + b"[" * 100_000,
+        write_answer(*[write_alert("etcdA", 1)] * (MOST_SERIES + 1)),
+    ],
+    ids=range(7),
+)
+def test_odd_answer_is_refused_as_text(answer: bytes) -> None:
+    with pytest.raises(UnexpectedOutput) as raised:
+        parse_alerts(answer)
+    assert "\x1b" not in raised.value.message
+
+
+class Watched:
+    """A watcher whose rounds are run by hand, with pods that answer or raise."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, config: ClusterConfig = CONFIG) -> None:
+        self.now = NOW
+        self.errors: dict[str, EtcdTuiError] = {}
+        self.figures = write_answer(write_series({30: 1}, pod="etcd-a"))
+        self.asked: list[str] = []
+        self.state = ClusterState(ClusterSettings("prod", False, True), lambda: self.now)
+        self.state.api(ApiFacts())
+        self.watcher = PrometheusWatcher(config, self.state, lambda: pytest.fail("no API is needed"))
+        monkeypatch.setattr(PodRunner, "run", lambda runner, argv, **_: self.answer(runner.host, argv))
+
+    def answer(self, pod: str, argv: Sequence[str]) -> Completed:
+        self.asked.append(pod)
+        if pod in self.errors:
+            raise self.errors[pod]
+        is_range = any(word.endswith("query_range") for word in argv)
+        return Completed((), 0, self.figures if is_range else write_answer(write_alert("etcdA", 1)), b"")
+
+    def ask(self) -> Recorded:
+        self.asked.clear()
+        try:
+            self.watcher.round()
+        except EtcdTuiError as error:
+            self.watcher.failed(error)
+        return self.state.view().recorded
+
+
+def test_second_replica_answers_for_the_first_and_stays(monkeypatch: pytest.MonkeyPatch) -> None:
+    it = Watched(monkeypatch)
+    it.errors[PODS[0]] = KubeletSilent("down")
+    recorded = it.ask()
+    assert recorded.list_firing(NOW) and (Figure.FSYNC, "a") in recorded.get_span(120).value.series
+    assert not recorded.list_firing(NOW + FRESH_ALERTS + 1)
+    it.now += EVERY
+    it.ask()
+    assert it.asked == [PODS[1]]  # alerts, but no figures yet
+
+
+def test_long_span_is_read_only_when_chosen(monkeypatch: pytest.MonkeyPatch) -> None:
+    it = Watched(monkeypatch)
+    assert set(it.ask().spans) == {HOUR}
+    it.watcher.look_back(24 * HOUR)
+    assert set(it.ask().spans) == {HOUR, 24 * HOUR}
+
+
+def test_failed_figures_keep_the_alerts_and_the_last_figures(monkeypatch: pytest.MonkeyPatch) -> None:
+    it = Watched(monkeypatch)
+    it.ask()
+    it.now, it.figures = NOW + 2 * EVERY, write_answer()
+    recorded = it.ask()
+    assert recorded.list_firing(it.now) and recorded.spans[HOUR].problem and recorded.spans[HOUR].value
+
+
+@pytest.mark.parametrize(
+    ("errors", "fault", "period"),
+    [
+        ((Forbidden("no"), Forbidden("no")), Fault.RIGHTS, SELDOM),
+        ((PodMissing("no"), PodMissing("no")), Fault.NO_POD, SELDOM),
+        ((PodMissing("no"), KubeletSilent("no")), Fault.KUBELET, EVERY),
+    ],
+)
+def test_failure_is_told_and_ends_the_alerts(
+    errors: tuple[EtcdTuiError, ...], fault: Fault, period: float, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    it = Watched(monkeypatch)
+    it.ask()
+    it.errors = dict(zip(PODS, errors, strict=True))
+    recorded = it.ask()
+    assert (recorded.alerts.problem.fault, it.watcher.period) == (fault, period)
+    assert not recorded.list_firing(NOW)
+
+
+@pytest.mark.parametrize("config", [replace(CONFIG, kubeconfig=None), replace(CONFIG, reach="ssh"), CONFIG])
+def test_nothing_is_asked_without_the_api(config: ClusterConfig, monkeypatch: pytest.MonkeyPatch) -> None:
+    it = Watched(monkeypatch, config)
+    if config == CONFIG:
+        it.state.api_failed(Problem(Fault.SILENT, "down"))
+    assert it.ask().alerts.problem and not it.asked
