@@ -19,6 +19,7 @@ from etcdtui.lab.hosts.certificates import ssh_key, write_private
 from etcdtui.remote.ssh.config import SshTarget, resolve
 from etcdtui.remote.ssh.connection import Limits
 from etcdtui.remote.ssh.runner import SshRunner
+from tests.support.proc import read_processes
 from tests.waiting import GIVE_UP, until
 
 SSHD = shutil.which("sshd", path="/usr/sbin:/usr/local/sbin:" + os.environ.get("PATH", ""))
@@ -47,24 +48,15 @@ def make_key(path: Path, *, kind: str = "ed25519", passphrase: str = "") -> Path
 
 def children(pid: int) -> list[int]:
     """All descendants of a process."""
-    found: list[int] = []
-    for task in Path("/proc").glob("[0-9]*/stat"):
-        with contextlib.suppress(OSError):
-            if int(task.read_text().rpartition(") ")[2].split()[1]) == pid:
-                child = int(task.parent.name)
-                found += [child, *children(child)]
-    return found
+    stats = read_processes("stat").items()
+    own = [child for child, stat in stats if int(stat.rpartition(b") ")[2].split()[1]) == pid]
+    return [one for child in own for one in (child, *children(child))]
 
 
 def running(*argv: str) -> list[int]:
     """Processes with exactly this command line, without zombies."""
     want = b"\0".join(word.encode() for word in argv) + b"\0"
-    found = []
-    for task in Path("/proc").glob("[0-9]*/cmdline"):
-        with contextlib.suppress(OSError):
-            if task.read_bytes() == want:
-                found.append(int(task.parent.name))
-    return found
+    return [pid for pid, line in read_processes("cmdline").items() if line == want]
 
 
 class Sshd:

@@ -242,8 +242,13 @@ def test_many_threads_at_once(runner):
 
 
 def test_nothing_is_left_open(place):
-    def open_files() -> int:
-        return len(os.listdir("/proc/self/fd"))
+    def open_files() -> set[tuple[str, int]]:
+        """Not their number: what earlier tests left open may be closed meanwhile."""
+        found = set()
+        for fd in os.listdir("/proc/self/fd"):
+            with contextlib.suppress(OSError):  # closed since it was listed
+                found.add((fd, os.fstat(int(fd)).st_ino))
+        return found
 
     def once() -> None:
         runner = place()
@@ -257,6 +262,6 @@ def test_nothing_is_left_open(place):
     for _ in range(3):
         once()
     if place is LocalRunner:
-        assert open_files() == before
+        until(lambda: open_files() <= before, "a file stays open")
     else:
         until(lambda: open_files() <= before + 2)

@@ -84,7 +84,8 @@ def test_watcher_follows_a_failure_from_its_start_to_its_end(monkeypatch: pytest
         clock.monotonic = lambda: at
         watcher.round()
         for thread in set(threading.enumerate()) - before:
-            thread.join(GIVE_UP)
+            if thread.name == "probe":
+                thread.join(GIVE_UP)
         return len(world.probed)
 
     world.released.set()

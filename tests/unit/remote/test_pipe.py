@@ -37,6 +37,7 @@ from etcdtui.remote.ssh.runner import SshRunner
 from tests.data.record import Authority, Trio, found_binaries, trio
 from tests.live.reach_sshd import SSHD, Sshd
 from tests.recorded import recorded
+from tests.support.proc import read_processes
 from tests.waiting import GIVE_UP, HANGS, soon, until
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
@@ -318,15 +319,8 @@ def argv_of(cluster: Trio, port: int | None = None, **changes: str) -> tuple[str
 
 def openssl_processes(needle: str) -> list[int]:
     """openssl processes with ``needle`` in their command line."""
-    found = []
-    for entry in Path("/proc").glob("[0-9]*/cmdline"):
-        try:
-            line = entry.read_bytes()
-        except OSError:
-            continue
-        if line.startswith(b"openssl") and needle.encode() in line:
-            found.append(int(entry.parent.name))
-    return found
+    lines = read_processes("cmdline").items()
+    return [pid for pid, line in lines if line.startswith(b"openssl") and needle.encode() in line]
 
 
 def ended(needle: str) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import shlex
 import subprocess
-from pathlib import Path
 
 import pytest
 
@@ -20,6 +19,7 @@ from etcdtui.remote.command_wrapping import (
     split_sudo,
     unframed,
 )
+from tests.support.proc import has_ended
 from tests.waiting import GIVE_UP, HANGS, until
 
 
@@ -64,8 +64,7 @@ def test_all_that_was_started_ends_in_time(has_timeout, trap, tmp_path):
     argv = bounded(("sh", "-c", script, "look", str(mark), str(tmp_path / "dead")), 1, has_timeout)
     done = subprocess.run(argv, capture_output=True, timeout=GIVE_UP, start_new_session=True)
     assert done.returncode != 0
-    child = Path(f"/proc/{mark.read_text().strip()}/stat")
-    until(lambda: not child.exists() or child.read_text().split()[2] == "Z", "the child lives on")
+    until(lambda: has_ended(int(mark.read_text())), "the child lives on")
 
 
 def test_a_tethered_command_has_no_other_meaning():

@@ -41,8 +41,8 @@ def test_a_call_that_blocks_holds_up_no_other() -> None:
 def test_one_thread_for_all() -> None:
     dog, before = Watchdog(), set(threading.enumerate())
     numbers = [dog.start(60, lambda: None) for _ in range(100)]
-    # Others' threads may end meanwhile: only new ones count.
-    assert [thread.name for thread in set(threading.enumerate()) - before] == ["watchdog"]
+    # Others' threads may end or begin meanwhile.
+    assert [thread.name for thread in set(threading.enumerate()) - before].count("watchdog") == 1
     for number in numbers:
         dog.cancel(number)
     dog.cancel(numbers[0])

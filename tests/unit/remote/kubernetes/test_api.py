@@ -34,7 +34,8 @@ from etcdtui.errors import (
 )
 from etcdtui.remote.kubernetes.api import Api
 from etcdtui.remote.kubernetes.exec_login import LoginProgram
-from tests.waiting import GIVE_UP, soon
+from tests.support.proc import has_ended
+from tests.waiting import GIVE_UP, soon, until
 
 QUICK = (1.0, 0.5)
 
@@ -588,7 +589,7 @@ def test_a_login_program_that_hangs_is_ended_with_what_it_started(tmp_path):
     with pytest.raises(AuthFailed, match="did not end within"):
         LoginProgram().run(user["exec"], {}, patience=0.5)
     child = int((tmp_path / "plugin.child").read_text())
-    assert gone(child)
+    until(lambda: has_ended(child), "it lives on")
 
 
 def test_closing_ends_a_login_program(server, tmp_path):
@@ -610,19 +611,7 @@ def test_closing_ends_a_login_program(server, tmp_path):
     api.close()
     thread.join(GIVE_UP)
     assert failed and not thread.is_alive()
-    assert gone(int(pid.read_text()))
-
-
-def gone(pid: int) -> bool:
-    """The process has ended, or is about to be collected."""
-    for _ in range(200):
-        try:
-            if Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "Z":
-                return True
-        except OSError:
-            return True
-        time.sleep(0.02)
-    return False
+    until(lambda: has_ended(int(pid.read_text())), "it lives on")
 
 
 def test_a_kubeconfig_that_changed_is_noticed_and_read_anew(server, tmp_path):
