@@ -16,7 +16,7 @@ from etcdtui.procedures.engine.debug_pods import opening
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Procedure, Step, StepContext
 from etcdtui.procedures.host_query import look, unknown
-from etcdtui.procedures.move_aside import apart, stays_within
+from etcdtui.procedures.move_aside import check_rename, stays_within
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
 from etcdtui.refusals import Refusal
@@ -137,11 +137,8 @@ def _state(decided: Leftovers, world: StepContext) -> tuple[str, ...] | None:
 @precheck(Refusal.OWN_MOUNT)
 def _one_mount(world: StepContext, decided: Leftovers) -> CheckResult:
     state = _state(decided, world)
-    if state is None:
-        return CheckResult(False, unknown(decided.host))
-    if "apart" in state:
-        return CheckResult(False, apart(decided.host, decided.folder, f"{decided.folder}-…"))
-    return CheckResult(True, f"What lies in {decided.folder} on {decided.host} can be renamed.")
+    apart = None if state is None else "apart" in state
+    return check_rename(decided.host, decided.folder, f"{decided.folder}-…", apart=apart)
 
 
 @deferred

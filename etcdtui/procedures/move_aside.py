@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
+from etcdtui.procedures.host_query import unknown
 
 NAME = "etcdtui-move"  # the script's name, which distinguishes it from others
 
@@ -30,9 +32,14 @@ def stays_within(host: str, layout: Layout) -> str:
     )
 
 
-def apart(host: str, source: str, target: str) -> str:
-    """The message if a planned rename turns out to cross filesystems."""
-    return f"{source} on {host} is on another mount than {target}: it would be copied. Plan again."
+def check_rename(host: str, source: str, target: str, *, apart: bool | None) -> CheckResult:
+    """Whether a planned move is a rename. ``apart``: it crosses mounts; None if the host did not tell."""
+    if apart is None:
+        return CheckResult(False, unknown(host))
+    if apart:
+        said = f"{source} on {host} is on another mount than {target}: it would be copied. Plan again."
+        return CheckResult(False, said)
+    return CheckResult(True, f"The data in {source} on {host} can be renamed to {target}.")
 
 
 def move(sudo: Sequence[str], source: str, target: str) -> tuple[str, ...]:

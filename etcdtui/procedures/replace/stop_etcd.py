@@ -9,7 +9,7 @@ from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext
 from etcdtui.procedures.host_query import is_machine, look, unknown
-from etcdtui.procedures.move_aside import apart, move, stays_within
+from etcdtui.procedures.move_aside import check_rename, move, stays_within
 from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.states import GateKind
@@ -123,13 +123,9 @@ def _stopped(world: StepContext, decided: ReplaceDecision) -> CheckResult:
 
 @precheck(Refusal.OWN_MOUNT)
 def _one_mount(world: StepContext, decided: ReplaceDecision) -> CheckResult:
-    """The data can be moved by a rename, as planned."""
     state = state_of(decided, world)
-    if state is None:
-        return CheckResult(False, unknown(decided.host))
-    if {"data", "apart"} <= state:
-        return CheckResult(False, apart(decided.host, decided.data, decided.data_aside))
-    return CheckResult(True, f"{decided.data} can be renamed to {decided.data_aside}.")
+    apart = None if state is None else {"data", "apart"} <= state
+    return check_rename(decided.host, decided.data, decided.data_aside, apart=apart)
 
 
 @deferred

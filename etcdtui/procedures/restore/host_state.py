@@ -12,7 +12,7 @@ from etcdtui.openshift.host.printed_values import by_word
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Check, StepContext
 from etcdtui.procedures.host_query import is_machine, look, unknown
-from etcdtui.procedures.move_aside import apart
+from etcdtui.procedures.move_aside import check_rename
 from etcdtui.procedures.restore.decision import PODS, Master, RestoreTargets
 from etcdtui.refusals import Refusal
 from etcdtui.shell import script
@@ -148,11 +148,8 @@ def all_stopped(world: StepContext, decided: RestoreTargets) -> CheckResult:
 
 @precheck(Refusal.OWN_MOUNT)
 def one_mount(world: StepContext, decided: RestoreTargets, master: Master) -> CheckResult:
-    """The data can be moved by a rename, as planned."""
     state, kept = state_of(decided, master, world), decided.data_aside(master)
-    if state.data and state.apart:
-        return CheckResult(False, apart(master.host, master.data, kept))
-    return CheckResult(True, f"{master.data} can be renamed to {kept}.")
+    return check_rename(master.host, master.data, kept, apart=state.data and state.apart)
 
 
 def data_is_away(decided: RestoreTargets, master: Master) -> Check:
