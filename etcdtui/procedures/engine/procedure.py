@@ -27,6 +27,7 @@ from etcdtui.stores.backup_locations import BackupLocations
 
 if TYPE_CHECKING:
     from etcdtui.model.cluster.probe import Probe
+    from etcdtui.model.space import Space
 
 
 class KubernetesApi(Protocol):
@@ -84,6 +85,11 @@ class ClusterAccess(Protocol):
 
     def examine(self, member_id: int, hear: Callable[[Probe], None]) -> Probe:
         """Probe one member from every host, and examine its own host; takes a few seconds at most."""
+
+    def measure_space(
+        self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool], /
+    ) -> Space:
+        """What fills the database, by a snapshot. Blocks."""
 
 
 class StepContext(ClusterAccess, Protocol):

@@ -1,28 +1,45 @@
-"""What the repair of NOSPACE will gain, measured while it is planned."""
+"""What the repair of NOSPACE will gain, measured while it is planned, or by a step if that takes long."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
 
 from etcdtui.errors import Cancelled, EtcdTuiError
+from etcdtui.local_files import Meter
 from etcdtui.model.advice.defragmentation import database_of
 from etcdtui.model.advice.space import advise_deletions, describe_gain, find_lowest_quota
-from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.health import MemberHealth, judge
+from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.procedures.engine.procedure import Labelled
+from etcdtui.model.space import Space
+from etcdtui.procedures.engine.deferred import deferred, deferred_work
+from etcdtui.procedures.engine.procedure import Gate, Labelled, LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.space import Measurable
-from etcdtui.text import clean, listed, size
+from etcdtui.procedures.states import GateKind
+from etcdtui.text import age, clean, listed, size
 
 START = 8.0  # seconds until a snapshot must be arriving
 LONGEST = 30.0  # seconds for all of it: the cluster takes no writes meanwhile
+RATE = 30 << 20  # bytes a second, for an estimate
 GAIN, DELETE = "Gain", "Too large"
+MEASURE = "measure"  # key of the step
+
+
+@dataclass(frozen=True, slots=True)
+class Prediction:
+    """``gain`` is followed by what to delete if it is too little. ``trouble``: why it was not measured.
+    ``postponed``: only time was lacking."""
+
+    gain: Labelled
+    trouble: str = ""
+    postponed: bool = False
 
 
 def predict_gain(
     cluster: Measurable, view: ClusterView, clock: Callable[[], float] = time.monotonic
-) -> tuple[Labelled, str]:
-    """The gain, followed by what to delete if that is too little; and why it was not measured, if so."""
+) -> Prediction:
     rows = judge(view).members
     began, share = clock(), 0.0
 
@@ -35,9 +52,61 @@ def predict_gain(
         space = cluster.measure_space(note, lambda: clock() - began > START + (LONGEST - START) * share)
     except EtcdTuiError as error:
         free = min((database.gain for row in rows if (database := database_of(row))), default=0)
-        why = f"it takes more than {LONGEST:g} s." if isinstance(error, Cancelled) else error.message
+        if isinstance(error, Cancelled):
+            return Prediction(((GAIN, f"at least {size(free)}; not measured yet"),), postponed=True)
         gain = f"at least {size(free)}; :space or etcdtui space measures it"
-        return ((GAIN, gain),), f"The history was not measured: {why}"
+        return Prediction(((GAIN, gain),), f"The history was not measured: {error.message}")
+    return Prediction(_describe(space, rows))
+
+
+def build_measuring(file: int) -> Step:
+    """For a database of ``file`` bytes, which is too large to be measured while the plan is made."""
+    seconds = max(LONGEST, file / RATE)
+    return Step(
+        key=MEASURE,
+        title="Measure what can be freed",
+        why="If live objects fill the database, it names those to delete before any member is blocked.",
+        action=LocalWork(_measure(file)),
+        gate=Gate(
+            GateKind.CONFIRM,
+            prompt="Measure first? The alarm stays meanwhile.",
+            optional=True,
+            facts=(("Reads", f"a snapshot of {size(file)}, in about {age(seconds)}"),),
+            action="Measure",
+        ),
+        cancel="Nothing was changed.",
+        estimate=seconds,
+        changes=(),
+    )
+
+
+@deferred
+def add_gain(world: StepContext, gate: Gate, least: Labelled) -> Gate:
+    """The gate with the gain as the step measured it, or else with the ``least`` one."""
+    measured = tuple((label, words) for label, words in world.fact(MEASURE, "gain") or ())
+    prompt = f"This frees too little. {gate.prompt}" if len(measured) > 1 else gate.prompt
+    return replace(gate, prompt=prompt, facts=(*(measured or least), *gate.facts))
+
+
+@deferred_work
+def _measure(world: StepContext, report: Reporter, file: int) -> CheckResult:
+    meters: dict[str, Meter] = {}
+
+    def note(what: str, done: int, total: int) -> None:
+        meter = meters.get(what) or meters.setdefault(what, Meter(what, file, report.moved))
+        meter.at(min(file, file * done // max(total, 1)))
+
+    try:
+        space = world.measure_space(note, report.cancelled.is_set)
+    except Cancelled:
+        raise
+    except EtcdTuiError as error:  # the repair does not depend on it
+        return CheckResult(True, f"Not measured: {error}")
+    gain = _describe(space, judge(world.view()).members)
+    return CheckResult(True, f"{GAIN}: {gain[0][1]}.", {"gain": [list(line) for line in gain]})
+
+
+def _describe(space: Space, rows: Sequence[MemberHealth]) -> Labelled:
     facts = [(GAIN, describe_gain(space, find_lowest_quota(rows)))]
     if deletions := advise_deletions(space, rows):
         first, *others = deletions
@@ -45,4 +114,4 @@ def predict_gain(
         facts += [("By hand", first.command)] if first.command else []
         if others:
             facts.append(("Also", f"{listed([clean(one.group.name) for one in others])}: see :space"))
-    return tuple(facts), ""
+    return tuple(facts)

@@ -39,7 +39,7 @@ from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.repair import defragment_steps as defragment
 from etcdtui.procedures.repair import nospace_checks as checks
 from etcdtui.procedures.repair.backup_first import backup_first
-from etcdtui.procedures.repair.nospace_gain import predict_gain
+from etcdtui.procedures.repair.nospace_gain import add_gain, build_measuring, predict_gain
 from etcdtui.procedures.repair.refusals import refuse_everywhere
 from etcdtui.procedures.states import GateKind
 from etcdtui.refusals import Refusal
@@ -71,6 +71,7 @@ class SpaceDecision:
     turns: tuple[defragment.Turn, ...] = ()
     backup: BackupDecision | None = None  # offered first
     gain: Labelled = ()  # as predicted, followed by what to delete if it is too little
+    measures: bool = False  # planning had no time for it
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,9 +113,9 @@ def plan(view: ClusterView, world: Cluster, *, procedure_id: str, now: float) ->
         decided = replace(decided, backup=_plan_backup(view, world, procedure_id, now).decided)
     except NotAllowed as exc:
         reasons += [f"No backup can be taken first: {exc.message}", _tell_last_backup(view)]
-    gain, not_measured = predict_gain(world, view)
-    decided = replace(decided, gain=gain)
-    reasons += [not_measured] if not_measured else []
+    predicted = predict_gain(world, view)
+    decided = replace(decided, gain=predicted.gain, measures=predicted.postponed)
+    reasons += [predicted.trouble] if predicted.trouble else []
     made = build(procedure_id, view.name, decided, tuple(reasons))
     if frozen := list_disturbances(view):  # no progress can be stored, so they wait for this repair
         return replace(made, summary=(*made.summary, ("Caution", frozen[0].sentence)))
@@ -165,7 +166,9 @@ def build(
     turns = decided.turns
     lacking = _list_lacking(decided)
     risks = (describe_defect(cluster, decided.defect),) if decided.defect else ()
+    largest = max((turn.file for turn in turns), default=0)
     steps = (
+        *((build_measuring(largest),) if decided.measures else ()),
         *backup_first(procedure_id, cluster, decided.backup),
         *_compact(decided, turns, lacking),
         *(replace(ask_to_accept(risk), key="risk") for risk in risks),  # its key in released records
@@ -174,7 +177,6 @@ def build(
         _write(decided),
         defragment.summary_step(turns),
     )
-    largest = max((turn.file for turn in turns), default=0)
     summary = (
         *decided.gain,
         ("Alarm", f"{NOSPACE}: nothing can be written"),
@@ -212,6 +214,17 @@ def _compact(
     decided: SpaceDecision, turns: tuple[defragment.Turn, ...], lacking: Labelled
 ) -> tuple[Step, ...]:
     revision = grouped(decided.revision)
+    gate = Gate(
+        GateKind.CONFIRM,
+        prompt=f"Compact to revision {revision}?",
+        facts=(
+            ("Keys", "keep their present values"),
+            ("Older values", "cannot be read any more"),
+            *lacking,
+        ),
+        command=f"etcdctl compaction --physical {decided.revision}",
+        action="Compact",
+    )
     job = Step(
         key="compact",
         title="Compact old revisions",
@@ -223,18 +236,8 @@ def _compact(
             explain=checks.explain(decided.host, "Whether it was compacted is not known"),
         ),
         host=decided.host,
-        gate=Gate(
-            GateKind.CONFIRM,
-            prompt=f"Compact to revision {revision}?",
-            facts=(
-                *decided.gain,
-                ("Keys", "keep their present values"),
-                ("Older values", "cannot be read any more"),
-                *lacking,
-            ),
-            command=f"etcdctl compaction --physical {decided.revision}",
-            action="Compact",
-        ),
+        gate=replace(gate, facts=(*decided.gain, *gate.facts)),
+        ask=add_gain(gate, decided.gain) if decided.measures else None,
         prechecks=(
             defragment.may_begin([turn.member for turn in turns], out_of_space=True, leads=True),
             checks.only_nospace,

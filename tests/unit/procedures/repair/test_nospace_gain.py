@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
@@ -13,7 +15,8 @@ from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.readings import Reading
 from etcdtui.model.space import Group, Space
-from etcdtui.procedures.repair.nospace_gain import DELETE, GAIN, LONGEST, START, predict_gain
+from etcdtui.procedures.engine.procedure import LocalWork
+from etcdtui.procedures.repair.nospace_gain import DELETE, GAIN, LONGEST, MEASURE, START, predict_gain
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from tests.procedures import FakeWorld, plan_of
 from tests.views import MIB, NOW, endpoint, healthy, status
@@ -80,8 +83,25 @@ def test_plan_has_the_same_steps_when_measuring_fails() -> None:
 )
 def test_measuring_is_given_up_when_it_cannot_end_in_time(seconds: int, most: float, ends: bool) -> None:
     world = Measured(fill(REPORTS), seconds)
-    _, why_not = predict_gain(world, world.shown, lambda: world.elapsed)
-    assert world.elapsed <= most and ends == (not why_not)
+    predicted = predict_gain(world, world.shown, lambda: world.elapsed)
+    assert world.elapsed <= most and ends == (not predicted.postponed)
+
+
+def test_step_measures_a_large_database_and_names_what_to_delete(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("etcdtui.procedures.repair.nospace_gain.START", -1.0)
+    world = Measured(fill(REPORTS), seconds=600)
+    made = plan_of(NospaceRequest(), world)
+    first, ask = made.steps[0], made.step("compact").ask
+    assert first.key == MEASURE and first.gate.optional and isinstance(first.action, LocalWork) and ask
+    assert DELETE not in dict(ask(world).facts) and GAIN in dict(ask(world).facts)
+    report = Mock(cancelled=threading.Event())
+    world.ended[MEASURE] = first.action.run(world, report)
+    assert report.moved.called
+    assert "oc delete scanreports.audit.example.com -n blue --all" in dict(ask(world).facts).values()
+    report.cancelled.set()
+    with pytest.raises(Cancelled):
+        first.action.run(world, report)
+    assert first.action.run(FakeWorld(make_full()), report).allowed, "a failure must not hold up the repair"
 
 
 @pytest.mark.parametrize(
