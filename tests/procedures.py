@@ -17,21 +17,16 @@ from etcdtui.model.space import Space
 from etcdtui.monitoring import Cluster
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.engine import Engine, Intervals
+from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import (
-    Event,
-    Finished,
     Gate,
     HostCommand,
     HostJob,
     KubernetesApi,
-    Output,
     Procedure,
-    Progress,
     ProgressFiles,
     Step,
-    StepChanged,
     StepContext,
-    UserAnswer,
 )
 from etcdtui.procedures.journal.writer import Journal, Record
 from etcdtui.procedures.planning import PlanContext, PlanRequest, make_plan

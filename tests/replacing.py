@@ -19,7 +19,8 @@ from etcdtui.openshift.api_objects import ETCD, VERSION
 from etcdtui.openshift.machines import MACHINE_SETS, MACHINES
 from etcdtui.openshift.operators import SECRETS
 from etcdtui.openshift.quorum_guard import GUARD
-from etcdtui.procedures.engine.procedure import Event, Procedure, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.replace import plan as guide
 from etcdtui.procedures.states import Choice
 from etcdtui.remote.runner import Completed

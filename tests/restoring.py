@@ -16,7 +16,8 @@ from etcdtui.etcd.snapshot.bbolt import Unreadable
 from etcdtui.model.backups.manifest import File
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.procedure import Event, Finished, Procedure, Step, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.change_report import in_short
 from etcdtui.procedures.restore.decision import PODS, ChosenBackup, Master, RestoreDecision

@@ -19,15 +19,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import Protocol, TextIO
 
-from etcdtui.procedures.engine.procedure import (
-    Event,
-    Finished,
-    Output,
-    Procedure,
-    Progress,
-    StepChanged,
-    UserAnswer,
-)
+from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Choice, GateKind, StepState
 from etcdtui.terminal_output import Ticker, say

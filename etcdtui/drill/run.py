@@ -158,7 +158,7 @@ def _backup(config: ClusterConfig, state: Path) -> None:
     from etcdtui.monitoring import Cluster
     from etcdtui.procedures.backup.plan import BackupRequest
     from etcdtui.procedures.engine.engine import Engine
-    from etcdtui.procedures.engine.procedure import Event, StepChanged, UserAnswer
+    from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
     from etcdtui.procedures.service import Operations
     from etcdtui.procedures.states import Choice, Ending
 

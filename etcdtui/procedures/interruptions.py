@@ -10,10 +10,11 @@ from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures import registry
+from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.engine.history import history_of
 from etcdtui.procedures.engine.job_follower import job_of
 from etcdtui.procedures.engine.locks import lift_left
-from etcdtui.procedures.engine.procedure import HostCommand, HostJob, Procedure, StepChanged
+from etcdtui.procedures.engine.procedure import HostCommand, HostJob, Procedure
 from etcdtui.procedures.engine.unfinished_jobs import known_living, unended
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import Journal

@@ -19,8 +19,9 @@ from etcdtui.procedures.restore.service import RestoreOperations
 
 if TYPE_CHECKING:
     from etcdtui.model.cluster.key_hashes import Comparison
+    from etcdtui.procedures.engine.events import Event, StepChanged
     from etcdtui.procedures.engine.handle import Handle
-    from etcdtui.procedures.engine.procedure import Event, Procedure, StepChanged
+    from etcdtui.procedures.engine.procedure import Procedure
     from etcdtui.procedures.interruptions import Interruption, Interruptions
     from etcdtui.procedures.planning import PlanRequest
     from etcdtui.procedures.replace.guard_debt import GuardReminder

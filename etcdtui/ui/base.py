@@ -19,7 +19,8 @@ from etcdtui.ui.read_only import explain, refuses
 from etcdtui.ui.textual_private import QuietApp
 
 if TYPE_CHECKING:
-    from etcdtui.procedures.engine.procedure import Procedure, UserAnswer
+    from etcdtui.procedures.engine.events import UserAnswer
+    from etcdtui.procedures.engine.procedure import Procedure
     from etcdtui.procedures.planning import PlanRequest
     from etcdtui.ui.ports import ClusterPort, ProcedurePort
     from etcdtui.ui.procedure.run_state import ShownRun

@@ -9,7 +9,8 @@ from etcdtui.errors import HostKeyUnknown
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
-from etcdtui.procedures.engine.procedure import Event, Procedure, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Procedure
 
 if TYPE_CHECKING:
     from contextlib import AbstractContextManager

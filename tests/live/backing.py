@@ -19,7 +19,8 @@ from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup import plan as backup
 from etcdtui.procedures.backup.plan import BackupRequest
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.procedure import Event, Finished, Procedure, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Choice, Ending, StepState

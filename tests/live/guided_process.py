@@ -14,7 +14,7 @@ from pathlib import Path
 from etcdtui.config import clusters as config
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.procedure import Event, Finished, StepChanged
+from etcdtui.procedures.engine.events import Event, Finished, StepChanged
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Choice

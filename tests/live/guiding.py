@@ -9,7 +9,8 @@ from pathlib import Path
 from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.health import Level, judge
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.procedure import Event, Finished, Procedure, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, Finished, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.replace.death_evidence import signs_of
 from etcdtui.procedures.replace.operator_steps import GUARD_ON

@@ -9,7 +9,8 @@ from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.health import judge
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.procedure import Event, Finished, Procedure, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.service import Operations

@@ -14,7 +14,7 @@ from pathlib import Path
 from etcdtui.config import clusters as config
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.engine import Engine, Intervals
-from etcdtui.procedures.engine.procedure import Event, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import resume
 from etcdtui.procedures.states import Choice, GateKind, StepState

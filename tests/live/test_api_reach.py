@@ -27,7 +27,7 @@ from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.openshift.host.host_output import HostAccess, parse_access
 from etcdtui.openshift.host.host_scripts import access_script
 from etcdtui.procedures.backup.plan import BackupRequest
-from etcdtui.procedures.engine.procedure import Event, Finished
+from etcdtui.procedures.engine.events import Event, Finished
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
 from etcdtui.remote.download import Source, fetch

@@ -18,7 +18,8 @@ from etcdtui.model.backups.host_files import BackupSet
 from etcdtui.model.backups.manifest import SUFFIX
 from etcdtui.procedures.backup import plan as backup
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.procedure import Event, Finished, Procedure, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, Finished, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import resume
 from etcdtui.procedures.states import Choice, Ending, StepState

@@ -26,7 +26,7 @@ from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup import plan as backup
 from etcdtui.procedures.backup import upload_plan as upload
 from etcdtui.procedures.backup.plan import BackupRequest
-from etcdtui.procedures.engine.procedure import Event, Finished, Progress
+from etcdtui.procedures.engine.events import Event, Finished, Progress
 from etcdtui.procedures.reports.run_text import in_a_line
 from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.stores.backup_locations import ConfiguredStore

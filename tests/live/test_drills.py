@@ -23,14 +23,8 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.procedure import (
-    Event,
-    Finished,
-    ManualTask,
-    Procedure,
-    StepChanged,
-    UserAnswer,
-)
+from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import ManualTask, Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.replace.death_evidence import signs_of
 from etcdtui.procedures.replace.plan import ReplaceRequest

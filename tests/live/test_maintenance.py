@@ -16,7 +16,8 @@ from etcdtui.model.backups.verification import Check, Outcome
 from etcdtui.model.cluster.health import judge
 from etcdtui.procedures.backup.manifests import content
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.procedure import Event, Procedure, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.member.maintenance import MaintenanceRequest
 from etcdtui.procedures.service import Operations

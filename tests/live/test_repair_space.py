@@ -13,7 +13,7 @@ from etcdtui.model.advice.defragmentation import database_of, is_only_full
 from etcdtui.model.cluster.etcd_versions import defragmentation_defect
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.procedures.backup.plan import BackupRequest
-from etcdtui.procedures.engine.procedure import Finished
+from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.planning import PlanRequest
 from etcdtui.procedures.repair.defragment_plan import DefragmentRequest

@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from etcdtui.etcd.commands import move_leader
-from etcdtui.procedures.engine.procedure import Output, Procedure
+from etcdtui.procedures.engine.events import Output
+from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, StepState

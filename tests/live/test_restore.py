@@ -16,14 +16,8 @@ from etcdtui.openshift.host.host_output import parse_access
 from etcdtui.openshift.host.host_scripts import access_script
 from etcdtui.procedures.backup.plan import BackupRequest
 from etcdtui.procedures.engine.engine import Engine, Intervals
-from etcdtui.procedures.engine.procedure import (
-    Event,
-    Finished,
-    ManualTask,
-    Procedure,
-    StepChanged,
-    UserAnswer,
-)
+from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import ManualTask, Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import resume
 from etcdtui.procedures.restore import plan as restore

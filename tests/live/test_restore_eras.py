@@ -9,7 +9,7 @@ import pytest
 
 from etcdtui.model.advice.restore import AlternativeKind, advise
 from etcdtui.model.cluster.health import Level
-from etcdtui.procedures.engine.procedure import StepChanged
+from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.steps import etcd_only

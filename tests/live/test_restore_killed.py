@@ -15,7 +15,8 @@ from pathlib import Path
 import pytest
 
 from etcdtui.model.cluster.health import Level
-from etcdtui.procedures.engine.procedure import Event, Procedure, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Choice, Ending, StepState

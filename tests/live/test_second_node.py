@@ -16,7 +16,8 @@ from etcdtui.config import clusters as config
 from etcdtui.config.user import state_directory
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.backup.plan import BackupRequest
-from etcdtui.procedures.engine.procedure import Event, Finished, Procedure, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Choice, Ending, StepState
 from tests.live.lab_client import LabClient, debug_pods

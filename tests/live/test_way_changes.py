@@ -11,7 +11,7 @@ import pytest
 from etcdtui.lab.api import audit
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.procedures.backup.plan import BackupRequest
-from etcdtui.procedures.engine.procedure import Event, Finished
+from etcdtui.procedures.engine.events import Event, Finished
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
 from tests.live.labs import Lab

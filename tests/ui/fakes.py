@@ -28,19 +28,8 @@ from etcdtui.model.readings import Reading
 from etcdtui.model.space import Space
 from etcdtui.monitoring.command_log import CommandRecord
 from etcdtui.openshift.paths import Layout
-from etcdtui.procedures.engine.procedure import (
-    Event,
-    Finished,
-    Gate,
-    HostCommand,
-    HostJob,
-    Output,
-    Procedure,
-    Progress,
-    Step,
-    StepChanged,
-    UserAnswer,
-)
+from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Gate, HostCommand, HostJob, Procedure, Step
 from etcdtui.procedures.journal import report_files
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.planning import PlanRequest

@@ -11,7 +11,8 @@ from frames import assert_frame
 
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.procedures.backup.plan import BackupRequest
-from etcdtui.procedures.engine.procedure import Procedure, StepChanged
+from etcdtui.procedures.engine.events import StepChanged
+from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.member import leadership, maintenance
 from etcdtui.procedures.replace import plan as replacement
 from etcdtui.procedures.states import Choice, GateKind, StepState

@@ -11,7 +11,8 @@ from driving import Driven, driven
 
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.procedures.engine.procedure import Event, Finished, Progress, Step, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, Finished, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Step
 from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.ui.widgets.item_list import Listing
 

@@ -17,7 +17,7 @@ from etcdtui.errors import NotAllowed, Unreachable
 from etcdtui.model.advice.surviving_data import Position, Survivor
 from etcdtui.model.backups.locations import Location, LocationKind
 from etcdtui.model.readings import Reading
-from etcdtui.procedures.engine.procedure import Finished
+from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.journal.reader import RunRecord, Who
 from etcdtui.procedures.replace.plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest

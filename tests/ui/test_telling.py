@@ -16,7 +16,7 @@ from frames import assert_frame
 from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.model.cluster.key_hashes import HashAnswer, compare
 from etcdtui.model.cluster.platform import Condition
-from etcdtui.procedures.engine.procedure import Finished
+from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.journal.reader import RunRecord, read
 from etcdtui.procedures.journal.writer import JournalError
 from etcdtui.procedures.replace.guard_debt import GuardReminder, GuardRequest

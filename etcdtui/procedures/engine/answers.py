@@ -6,7 +6,7 @@ import threading
 import time
 from collections import deque
 
-from etcdtui.procedures.engine.procedure import UserAnswer
+from etcdtui.procedures.engine.events import UserAnswer
 
 
 class Mailbox:

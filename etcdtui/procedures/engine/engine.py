@@ -15,6 +15,7 @@ from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.answers import Mailbox
 from etcdtui.procedures.engine.checks import Checker, RunContext
+from etcdtui.procedures.engine.events import Event, Finished, UserAnswer
 from etcdtui.procedures.engine.executor import Executor
 from etcdtui.procedures.engine.history import StepHistory, history_of
 from etcdtui.procedures.engine.job_cleanup import tidy
@@ -23,14 +24,11 @@ from etcdtui.procedures.engine.locks import Locks
 from etcdtui.procedures.engine.procedure import (
     NEXT_STEPS,
     ClusterAccess,
-    Event,
-    Finished,
     HostCommand,
     HostJob,
     LocalWork,
     Procedure,
     Step,
-    UserAnswer,
 )
 from etcdtui.procedures.engine.session import CancelAsked, Intervals, LeftRunning, RunSession, Stopwatch
 from etcdtui.procedures.engine.step_outcome import (

@@ -7,10 +7,11 @@ from collections.abc import Callable
 from etcdtui.errors import Dropped, EtcdTuiError, KubeletSilent, PodMissing, Unreachable
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.checks import RunContext
+from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.engine.job_follower import Ended, Follower, Jobs, Lost, job_of
 from etcdtui.procedures.engine.local_work import ChecksOutdated, Worker
-from etcdtui.procedures.engine.procedure import Step, StepChanged, Work
+from etcdtui.procedures.engine.procedure import Step, Work
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.engine.step_outcome import stuck, unsure
 from etcdtui.procedures.journal.reader import JournalError

@@ -7,7 +7,8 @@ from contextlib import suppress
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.procedure import ClusterAccess, UserAnswer
+from etcdtui.procedures.engine.events import UserAnswer
+from etcdtui.procedures.engine.procedure import ClusterAccess
 
 
 class Handle:

@@ -12,7 +12,8 @@ from functools import partial
 from typing import Protocol
 
 from etcdtui.errors import EtcdTuiError, Unreachable
-from etcdtui.procedures.engine.procedure import HostCommand, HostJob, Step, StepChanged, StepContext, Watch
+from etcdtui.procedures.engine.events import StepChanged
+from etcdtui.procedures.engine.procedure import HostCommand, HostJob, Step, StepContext, Watch
 from etcdtui.procedures.engine.session import CancelAsked, LeftRunning, RunSession, Stopwatch
 from etcdtui.procedures.journal.reader import TAIL
 from etcdtui.procedures.states import Choice, StepState

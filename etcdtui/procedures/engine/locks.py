@@ -18,10 +18,11 @@ from etcdtui.config.operator_process import myself
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.view import FRESH_HOST
+from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.engine.history import history_of
 from etcdtui.procedures.engine.job_follower import is_of
 from etcdtui.procedures.engine.leftover_locks import over
-from etcdtui.procedures.engine.procedure import ClusterAccess, Finished, ManualTask, Procedure, Step
+from etcdtui.procedures.engine.procedure import ClusterAccess, ManualTask, Procedure, Step
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.engine.step_outcome import EndRun, Retry
 from etcdtui.procedures.engine.unfinished_jobs import known_living, unended

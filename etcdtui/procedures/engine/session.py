@@ -13,8 +13,9 @@ from typing import Any, TypeVar
 from etcdtui.local_files import Moved
 from etcdtui.model.cluster.lock import REFRESH
 from etcdtui.procedures.engine.answers import Mailbox
+from etcdtui.procedures.engine.events import Event, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.history import RunHistory
-from etcdtui.procedures.engine.procedure import Event, Gate, Output, Progress, Step, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Gate, Step
 from etcdtui.procedures.journal.writer import Record
 from etcdtui.procedures.states import Choice, StepState
 

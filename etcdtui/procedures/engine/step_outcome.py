@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, ClassVar, NoReturn
 
-from etcdtui.procedures.engine.procedure import Failure, Finished, HostJob, Step, UserAnswer
+from etcdtui.procedures.engine.events import Finished, UserAnswer
+from etcdtui.procedures.engine.procedure import Failure, HostJob, Step
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.refusals import Refusal

@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster import history
-from etcdtui.procedures.engine.procedure import Event, Procedure, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.ui.background import in_background
 from etcdtui.ui.base import BaseApp

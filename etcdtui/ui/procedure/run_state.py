@@ -7,17 +7,9 @@ from dataclasses import dataclass, field
 
 from rich.cells import cell_len
 
+from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged
 from etcdtui.procedures.engine.phases import Phase, phases_of
-from etcdtui.procedures.engine.procedure import (
-    Event,
-    Finished,
-    Gate,
-    Output,
-    Procedure,
-    Progress,
-    Step,
-    StepChanged,
-)
+from etcdtui.procedures.engine.procedure import Gate, Procedure, Step
 from etcdtui.procedures.states import Choice, StepState
 from etcdtui.text import age, clean, clean_lines, size
 from etcdtui.ui.ports import EngineHandle

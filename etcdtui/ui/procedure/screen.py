@@ -10,8 +10,8 @@ from textual.app import ComposeResult
 from textual.binding import ActiveBinding, BindingType
 from textual.widgets import Input
 
+from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.engine.phases import Phase
-from etcdtui.procedures.engine.procedure import UserAnswer
 from etcdtui.procedures.states import Choice, GateKind
 from etcdtui.text import clean
 from etcdtui.ui import bindings as keys

@@ -11,7 +11,7 @@ from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView, Transport
 from etcdtui.model.findings.finding import Severity
 from etcdtui.model.readings import Reading
-from etcdtui.procedures.engine.procedure import Finished
+from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.states import Ending, StepState
 from etcdtui.ui.rendering.styled_text import Role
 

@@ -11,16 +11,8 @@ from typing import Any
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import EndpointView
-from etcdtui.procedures.engine.procedure import (
-    Check,
-    Event,
-    Finished,
-    HostJob,
-    LocalWork,
-    Step,
-    StepChanged,
-    UserAnswer,
-)
+from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Check, HostJob, LocalWork, Step
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Choice
 from etcdtui.remote.runner import Completed

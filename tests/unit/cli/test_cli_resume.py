@@ -14,7 +14,7 @@ from etcdtui.cli import resume as cli_resume
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.procedures.engine.procedure import UserAnswer
+from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.interruptions import Interruption
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Choice, Ending

@@ -20,7 +20,8 @@ from etcdtui.errors import NotAllowed
 from etcdtui.local_files import Moved
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.procedure import Event, Finished, Gate, Procedure, Reporter, StepContext
+from etcdtui.procedures.engine.events import Event, Finished
+from etcdtui.procedures.engine.procedure import Gate, Procedure, Reporter, StepContext
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, GateKind
 from etcdtui.terminal_output import fitted, say

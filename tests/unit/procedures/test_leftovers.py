@@ -15,7 +15,8 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.all_rules import find
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures import leftover_data as leftovers
-from etcdtui.procedures.engine.procedure import Procedure, UserAnswer
+from etcdtui.procedures.engine.events import UserAnswer
+from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Choice, Ending
 from etcdtui.remote.local import LocalRunner

@@ -16,7 +16,7 @@ from etcdtui.model.backups.host_files import FoundFile, join
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationKind
 from etcdtui.model.backups.manifest import SUFFIX
 from etcdtui.procedures.backup import manifests
-from etcdtui.procedures.engine.procedure import Finished, UserAnswer
+from etcdtui.procedures.engine.events import Finished, UserAnswer
 from etcdtui.procedures.states import Choice, Ending
 from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore
 from etcdtui.stores.base import Item, StoreFull

@@ -37,7 +37,8 @@ from etcdtui.model.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.openshift.host.host_output import HostAccess
-from etcdtui.procedures.engine.procedure import Event, ManualTask, Procedure, Progress, UserAnswer
+from etcdtui.procedures.engine.events import Event, Progress, UserAnswer
+from etcdtui.procedures.engine.procedure import ManualTask, Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.member import maintenance
 from etcdtui.procedures.registry import resume

@@ -22,7 +22,7 @@ from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup import prune_plan as prune
 from etcdtui.procedures.backup.foreign_backups import strangers
 from etcdtui.procedures.backup.prune_steps import lines_by_location, removable_backups, remove, rulings
-from etcdtui.procedures.engine.procedure import UserAnswer
+from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Choice, Ending
 from etcdtui.remote.local import LocalRunner

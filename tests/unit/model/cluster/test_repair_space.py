@@ -13,7 +13,8 @@ from etcdtui.model.advice.defragmentation import may_defragment
 from etcdtui.model.cluster.etcd_versions import defragmentation_defect
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.readings import Reading
-from etcdtui.procedures.engine.procedure import HostJob, Procedure, UserAnswer
+from etcdtui.procedures.engine.events import UserAnswer
+from etcdtui.procedures.engine.procedure import HostJob, Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import resume
 from etcdtui.procedures.repair import defragment_plan, nospace_plan

@@ -27,7 +27,8 @@ from etcdtui.procedures.backup import plan as backup
 from etcdtui.procedures.backup.decision import BackupFolders
 from etcdtui.procedures.backup.download import _taken, prove_here
 from etcdtui.procedures.backup.verified_copies import whereabouts
-from etcdtui.procedures.engine.procedure import Finished, LocalWork, Procedure, Step, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import LocalWork, Procedure, Step
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import resume
 from etcdtui.procedures.states import Choice, Ending

@@ -20,7 +20,8 @@ from etcdtui.model.readings import Reading
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup import plan as backup
 from etcdtui.procedures.backup.script_errors import explain
-from etcdtui.procedures.engine.procedure import HostJob, Procedure, UserAnswer
+from etcdtui.procedures.engine.events import UserAnswer
+from etcdtui.procedures.engine.procedure import HostJob, Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Choice, Ending, GateKind
 from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore

@@ -22,7 +22,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.readings import Reading
 from etcdtui.procedures.backup import fetch_plan as fetch
 from etcdtui.procedures.backup import manifests
-from etcdtui.procedures.engine.procedure import Finished, UserAnswer
+from etcdtui.procedures.engine.events import Finished, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import resume
 from etcdtui.procedures.states import Choice, Ending

@@ -20,7 +20,8 @@ from etcdtui.model.members import MemberList
 from etcdtui.model.readings import Reading
 from etcdtui.procedures.backup.plan import BackupRequest
 from etcdtui.procedures.backup.prune_steps import remove
-from etcdtui.procedures.engine.procedure import Procedure, UserAnswer
+from etcdtui.procedures.engine.events import UserAnswer
+from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import resume
 from etcdtui.procedures.states import Choice, Ending

@@ -13,6 +13,7 @@ from etcdtui.errors import AuthFailed, HostKeyChanged, TimedOut
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.engine import Engine
+from etcdtui.procedures.engine.events import Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.job_follower import NO_STATUS
 from etcdtui.procedures.engine.procedure import (
     NEXT_STEPS,
@@ -21,11 +22,8 @@ from etcdtui.procedures.engine.procedure import (
     Goal,
     LocalWork,
     ManualTask,
-    Progress,
     Step,
-    StepChanged,
     StepContext,
-    UserAnswer,
 )
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Choice, Ending, StepState

@@ -12,8 +12,9 @@ from hypothesis import strategies as st
 
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.job_follower import is_of, job_of
-from etcdtui.procedures.engine.procedure import Finished, Goal, Procedure, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Goal, Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.remote.jobs import Job, JobState

@@ -12,17 +12,8 @@ import pytest
 from etcdtui.errors import Cancelled, NotAllowed
 from etcdtui.local_files import Moved
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.procedures.engine.procedure import (
-    Gate,
-    Goal,
-    LocalWork,
-    Progress,
-    Reporter,
-    Step,
-    StepContext,
-    UserAnswer,
-    Work,
-)
+from etcdtui.procedures.engine.events import Progress, UserAnswer
+from etcdtui.procedures.engine.procedure import Gate, Goal, LocalWork, Reporter, Step, StepContext, Work
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
 from tests.procedures import (

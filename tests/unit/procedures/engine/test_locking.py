@@ -29,18 +29,11 @@ from etcdtui.monitoring.watchers.host_watchers import HostWatcher
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.answers import Mailbox
 from etcdtui.procedures.engine.engine import Engine
+from etcdtui.procedures.engine.events import Finished, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.history import history_of
 from etcdtui.procedures.engine.leftover_locks import explain_lock, over
 from etcdtui.procedures.engine.locks import Locks, lift_left
-from etcdtui.procedures.engine.procedure import (
-    Finished,
-    Procedure,
-    Progress,
-    Step,
-    StepChanged,
-    StepContext,
-    UserAnswer,
-)
+from etcdtui.procedures.engine.procedure import Procedure, Step, StepContext
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.engine.step_outcome import EndRun
 from etcdtui.procedures.interruptions import Interruption

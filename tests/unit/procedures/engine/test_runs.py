@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from etcdtui.procedures.engine.procedure import Procedure, Progress, Step, StepChanged
+from etcdtui.procedures.engine.events import Progress, StepChanged
+from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.states import StepState
 from etcdtui.ui.procedure.run_state import ShownRun
 from tests.procedures import Decision

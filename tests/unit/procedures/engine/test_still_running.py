@@ -12,7 +12,8 @@ import pytest
 from etcdtui.errors import AuthFailed, NotAllowed
 from etcdtui.model.cluster.lock import STALE
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.procedures.engine.procedure import Progress, StepContext, UserAnswer
+from etcdtui.procedures.engine.events import Progress, UserAnswer
+from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.interruptions import Interruption
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.service import Operations

@@ -2,7 +2,8 @@
 
 import pytest
 
-from etcdtui.procedures.engine.procedure import Gate, UserAnswer
+from etcdtui.procedures.engine.events import UserAnswer
+from etcdtui.procedures.engine.procedure import Gate
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Choice, Ending, GateKind
 from tests.procedures import FakeJobs, go, job_step, procedure, run

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, Unreachable
+from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.engine.job_cleanup import tidy
-from etcdtui.procedures.engine.procedure import UserAnswer
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Choice, Ending
 from etcdtui.remote.jobs import Job

@@ -14,8 +14,8 @@ from etcdtui.model.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.openshift.host.host_output import HostAccess
+from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
-from etcdtui.procedures.engine.procedure import UserAnswer as Reply
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.member import leadership
 from etcdtui.procedures.registry import resume
@@ -63,7 +63,7 @@ def test_a_follower_that_is_chosen_gets_it(tmp_path: Path) -> None:
         world.shown = led_by(3)
 
     runner.on("move-leader", out="Leadership transferred from a1 to a3\n", does=moved)  # type: ignore[attr-defined]
-    finished, human = run(made, Journal(tmp_path), world=world, human=Human(Reply(Choice.GO)))
+    finished, human = run(made, Journal(tmp_path), world=world, human=Human(UserAnswer(Choice.GO)))
     assert finished.ending is Ending.DONE, finished.sentence
     assert runner.ran == [move.argv]  # type: ignore[attr-defined]
     assert "masternode3 leads now." in finished.sentence
@@ -77,7 +77,7 @@ def test_the_leader_itself_hands_over_to_the_fittest() -> None:
 
 def test_nothing_runs_when_another_leads_meanwhile(tmp_path: Path) -> None:
     world = FakeWorld(led_by(2), FakeRunner())
-    finished, _ = run(plan(THREE), Journal(tmp_path), world=world, human=Human(Reply(Choice.GO)))
+    finished, _ = run(plan(THREE), Journal(tmp_path), world=world, human=Human(UserAnswer(Choice.GO)))
     assert finished.ending is not Ending.DONE
     assert "masternode2 leads now, not masternode1" in finished.sentence
     assert world.runners["masternode2"].ran == []  # type: ignore[attr-defined]

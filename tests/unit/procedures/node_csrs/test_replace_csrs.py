@@ -15,7 +15,7 @@ from cryptography.x509.oid import NameOID
 from etcdtui.errors import WriteUnconfirmed
 from etcdtui.openshift.api_objects import NODES
 from etcdtui.openshift.csrs import BOOTSTRAPPER, CLIENT, V1
-from etcdtui.procedures.engine.procedure import StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import StepChanged, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.node_csrs.plan import CsrRequest
 from etcdtui.procedures.states import Choice, Ending

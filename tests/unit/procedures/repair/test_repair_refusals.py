@@ -16,7 +16,8 @@ from etcdtui.model.cluster.view import EndpointView
 from etcdtui.model.diagnosis.causes import NEED_SSH, REPAIRED_HERE, Cause
 from etcdtui.model.problems import Fault
 from etcdtui.model.readings import Reading
-from etcdtui.procedures.engine.procedure import Procedure, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.repair import member_plan
 from etcdtui.procedures.states import Choice, Ending, StepState

@@ -19,7 +19,8 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from etcdtui.openshift.etcd_pod import exec_words, is_exec
-from etcdtui.procedures.engine.procedure import Finished, Procedure
+from etcdtui.procedures.engine.events import Finished
+from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import resume
 from etcdtui.procedures.repair.defragment_plan import DefragmentRequest

@@ -14,7 +14,8 @@ from etcdtui.model.cluster.view import EndpointView
 from etcdtui.model.members import MemberList
 from etcdtui.model.readings import Reading
 from etcdtui.openshift.api_objects import ETCD
-from etcdtui.procedures.engine.procedure import Event, Finished, HostCommand, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import HostCommand
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.move_aside import move
 from etcdtui.procedures.registry import rebuild

@@ -16,7 +16,7 @@ from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from etcdtui.openshift.machines import MACHINES
 from etcdtui.openshift.operators import SECRETS
-from etcdtui.procedures.engine.procedure import StepChanged
+from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import resume
 from etcdtui.procedures.replace import guard_debt as debts

@@ -15,7 +15,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.openshift import quorum_guard
 from etcdtui.openshift.api_objects import ETCD
-from etcdtui.procedures.engine.procedure import StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import StepChanged, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.replace import guard_debt as debts
 from etcdtui.procedures.replace.plan import ReplaceRequest

@@ -17,7 +17,8 @@ from etcdtui.model.cluster.view import ClusterView, EndpointView
 from etcdtui.model.members import MemberList
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
-from etcdtui.procedures.engine.procedure import Finished, Reporter, StepChanged, StepContext, UserAnswer
+from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Reporter, StepContext
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import rebuild
 from etcdtui.procedures.replace.checks import others_well

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.procedures.engine.procedure import LocalWork, StepChanged
+from etcdtui.procedures.engine.events import StepChanged
+from etcdtui.procedures.engine.procedure import LocalWork
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import resume
 from etcdtui.procedures.replace import guard_debt as debts

@@ -11,8 +11,9 @@ import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.engine.history import history_of
-from etcdtui.procedures.engine.procedure import Goal, Procedure, UserAnswer
+from etcdtui.procedures.engine.procedure import Goal, Procedure
 from etcdtui.procedures.journal.reader import Entry, RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.reports.run_text import in_full

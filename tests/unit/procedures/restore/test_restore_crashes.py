@@ -15,8 +15,9 @@ from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.readings import Reading
 from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
 from etcdtui.procedures.engine.history import history_of
-from etcdtui.procedures.engine.procedure import Event, Procedure, StepChanged, StepContext, UserAnswer
+from etcdtui.procedures.engine.procedure import Procedure, StepContext
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore import undo_plan as restore_undo
 from etcdtui.procedures.restore.change_report import changes, in_short

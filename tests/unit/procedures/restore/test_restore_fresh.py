@@ -12,7 +12,8 @@ from etcdtui.errors import CommandFailed
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
-from etcdtui.procedures.engine.procedure import HostJob, Step, StepContext, UserAnswer
+from etcdtui.procedures.engine.events import UserAnswer
+from etcdtui.procedures.engine.procedure import HostJob, Step, StepContext
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.decision import FreshBackup
 from etcdtui.procedures.restore.steps import safety_backup as restore_fresh

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from etcdtui.procedures.engine.procedure import JobStatus, StepChanged
+from etcdtui.procedures.engine.events import StepChanged
+from etcdtui.procedures.engine.procedure import JobStatus
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.script_progress import watch
 from etcdtui.procedures.restore.steps.run_script import run_steps

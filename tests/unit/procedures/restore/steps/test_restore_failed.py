@@ -8,7 +8,8 @@ from typing import cast
 import pytest
 
 from etcdtui.errors import Unreachable
-from etcdtui.procedures.engine.procedure import Event, Failure, StepChanged, StepContext, UserAnswer
+from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Failure, StepContext
 from etcdtui.procedures.restore.steps import run_script as restore_run
 from etcdtui.procedures.restore.steps.failed_script import examine
 from etcdtui.procedures.states import Choice, Ending, StepState

@@ -12,7 +12,8 @@ from etcdtui.errors import NotAllowed, NotFound
 from etcdtui.openshift.api_objects import NODES
 from etcdtui.openshift.csrs import V1, V1BETA1
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.procedure import Output, Step, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Output, StepChanged, UserAnswer
+from etcdtui.procedures.engine.procedure import Step
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.node_csrs import approve as approving_module
 from etcdtui.procedures.node_csrs import plan as node_requests

@@ -14,7 +14,8 @@ from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.readings import Reading
 from etcdtui.openshift.paths import Layout
-from etcdtui.procedures.engine.procedure import Procedure, StepChanged, StepContext
+from etcdtui.procedures.engine.events import StepChanged
+from etcdtui.procedures.engine.procedure import Procedure, StepContext
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps import etcd_only
