@@ -264,4 +264,4 @@ def test_nothing_is_left_open(place):
     if place is LocalRunner:
         until(lambda: open_files() <= before, "a file stays open")
     else:
-        until(lambda: open_files() <= before + 2)
+        until(lambda: len(open_files() - before) <= 2)
