@@ -18,7 +18,7 @@ from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import Gate, Labelled, LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.space import Measurable
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import age, clean, listed, size
+from etcdtui.text import clean, listed, size
 
 START = 8.0  # seconds until a snapshot must be arriving
 LONGEST = 30.0  # seconds for all of it: the cluster takes no writes meanwhile
@@ -61,7 +61,6 @@ def predict_gain(
 
 def build_measuring(file: int) -> Step:
     """For a database of ``file`` bytes, which is too large to be measured while the plan is made."""
-    seconds = max(LONGEST, file / RATE)
     return Step(
         key=MEASURE,
         title="Measure what can be freed",
@@ -71,11 +70,11 @@ def build_measuring(file: int) -> Step:
             GateKind.CONFIRM,
             prompt="Measure first? The alarm stays meanwhile.",
             optional=True,
-            facts=(("Reads", f"a snapshot of {size(file)}, in about {age(seconds)}"),),
+            facts=(("Reads", f"a snapshot of {size(file)}; no member is blocked"),),
             action="Measure",
         ),
         cancel="Nothing was changed.",
-        estimate=seconds,
+        estimate=max(LONGEST, file / RATE),
         changes=(),
     )
 
