@@ -152,6 +152,18 @@ class Contents:
 
     def live(self) -> Iterator[Entry]:
         """Live keys in the order of their last changes, read on demand."""
+        return (entry for entry, _, _ in self._locate_live())
+
+    def read_live(self, wanted: Callable[[Entry], bool]) -> Iterator[tuple[Entry, bytes]]:
+        """The wanted ones of them, each with its stored value as ``values`` gives it."""
+        for entry, page, place in self._locate_live():
+            if wanted(entry):
+                if page.whole:
+                    yield entry, page.data[page.ends[place] - entry.size : page.ends[place]]
+                else:
+                    yield entry, next(self.values([entry.revision]))
+
+    def _locate_live(self) -> Iterator[tuple[Entry, Leaf, int]]:
         marks, at = self._living(), 0
         for page in self._leaves():
             chosen = marks[at : at + len(page.keys)]
@@ -162,7 +174,7 @@ class Contents:
                     if mark:
                         name = page.keys[place]
                         main, sub = int.from_bytes(name[:8], "big"), int.from_bytes(name[9:17], "big")
-                        yield Entry(keys[place], (main, sub), page.value_sizes[place])
+                        yield Entry(keys[place], (main, sub), page.value_sizes[place]), page, place
 
     def values(self, revisions: Iterable[tuple[int, int]]) -> Iterator[bytes]:
         """Complete stored values at these revisions: etcd's KeyValue as protobuf."""

@@ -1,0 +1,1 @@
+"""The objects in a backup: decrypted, decoded, and written as manifests."""

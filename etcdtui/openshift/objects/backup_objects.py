@@ -1,0 +1,94 @@
+"""The objects in a backup, read without a cluster."""
+
+from __future__ import annotations
+
+from base64 import b64decode
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import cached_property
+from pathlib import Path
+from typing import Any, Final
+
+from etcdtui.etcd.snapshot.contents import Contents
+from etcdtui.etcd.snapshot.stored_value import fields_of
+from etcdtui.model.backups.contents import KeyName, key_name
+from etcdtui.openshift.objects.decode import decode_value
+from etcdtui.openshift.objects.encryption import (
+    Key,
+    decrypt_value,
+    parse_keys,
+    read_archive_keys,
+    split_encrypted,
+)
+from etcdtui.openshift.objects.wire import Undecodable
+
+_VALUE: Final = 5  # in etcd's KeyValue
+# The Secrets with the keys of OpenShift's own API servers, for Routes and OAuth tokens.
+_CONFIGS: Final = b"/kubernetes.io/secrets/openshift-config-managed/encryption-config-"
+
+
+@dataclass(frozen=True, slots=True)
+class StoredObject:
+    """``body``: as the API server would print it, with its secrets; without one, ``problem`` says why.
+    ``unknown``: stored fields that the table lacks, and so the body."""
+
+    key: str
+    name: KeyName
+    body: dict[str, Any] | None = field(repr=False)
+    unknown: tuple[str, ...] = ()
+    problem: str = ""
+
+
+class Keyring:
+    """The keys of a backup, read when a value first needs them."""
+
+    def __init__(self, contents: Contents, resources: Path | None) -> None:
+        self._contents, self._resources = contents, resources
+
+    @cached_property
+    def _in_archive(self) -> list[Key]:
+        return read_archive_keys(self._resources) if self._resources else []
+
+    @cached_property
+    def _in_snapshot(self) -> list[Key]:
+        keys: list[Key] = []
+        for entry, stored in self._contents.read_live(lambda entry: entry.key.startswith(_CONFIGS)):
+            with suppress(Undecodable, LookupError, TypeError, ValueError):
+                value = fields_of(stored)[1][_VALUE]
+                if encrypted := split_encrypted(value):
+                    value = decrypt_value(entry.key, *encrypted, self._in_archive)
+                keys += parse_keys(b64decode(decode_value(value)[0]["data"]["encryption-config"]))
+        return keys
+
+    def _list_keys(self) -> Iterator[Key]:
+        yield from self._in_archive
+        yield from self._in_snapshot
+
+    def decrypt(self, etcd_key: bytes, value: bytes) -> bytes:
+        """The plain value. Raises Undecodable."""
+        encrypted = split_encrypted(value)
+        return decrypt_value(etcd_key, *encrypted, self._list_keys()) if encrypted else value
+
+
+def read_objects(
+    snapshot: Path,
+    resources: Path | None,
+    select: Callable[[KeyName], bool],
+    cancelled: Callable[[], bool] | None = None,
+) -> Iterator[StoredObject]:
+    """The selected objects of a verified snapshot, in the order of their last changes.
+
+    ``resources``: the second file of the same backup. Raises Damaged, Unreadable, Cancelled.
+    """
+    with Contents(snapshot, cancelled=cancelled) as contents:
+        keyring = Keyring(contents, resources)
+        for entry, stored in contents.read_live(lambda entry: select(key_name(entry.text))):
+            name = key_name(entry.text)
+            try:
+                body, unknown = decode_value(keyring.decrypt(entry.key, fields_of(stored)[1][_VALUE]))
+            except Undecodable as error:
+                yield StoredObject(entry.text, name, None, problem=error.message)
+            else:
+                body["metadata"]["resourceVersion"] = str(entry.revision[0])
+                yield StoredObject(entry.text, name, body, unknown)

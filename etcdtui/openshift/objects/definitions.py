@@ -1,0 +1,40 @@
+"""The one kind that is stored in a version which no API server accepts: CustomResourceDefinition."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from etcdtui.openshift.objects.wire import Undecodable
+
+
+def convert_definition(body: dict[str, Any]) -> dict[str, Any]:
+    """A definition of v1beta1 as v1; any other object as it is."""
+    if (body["apiVersion"], body["kind"]) != ("apiextensions.k8s.io/v1beta1", "CustomResourceDefinition"):
+        return body
+    try:
+        return {**body, "apiVersion": "apiextensions.k8s.io/v1", "spec": _convert_spec({**body["spec"]})}
+    except (AttributeError, LookupError, TypeError) as exc:
+        raise Undecodable("It is damaged: the definition has no readable spec.") from exc
+
+
+def _convert_spec(spec: dict[str, Any]) -> dict[str, Any]:
+    # v1beta1 says once what all versions have in common.
+    moved = {name: name for name in ("subresources", "additionalPrinterColumns", "selectableFields")}
+    common = {new: spec.pop(old) for old, new in {"validation": "schema", **moved}.items() if old in spec}
+    spec.pop("version", None)
+    spec["versions"] = [{**version, **common} for version in spec["versions"]]
+    for version in spec["versions"]:
+        if columns := version.get("additionalPrinterColumns"):
+            version["additionalPrinterColumns"] = [
+                {"jsonPath" if name == "JSONPath" else name: value for name, value in column.items()}
+                for column in columns
+            ]
+    if not spec.get("preserveUnknownFields"):
+        spec.pop("preserveUnknownFields", None)
+    if (conversion := spec.get("conversion", {})).get("strategy") == "Webhook":
+        webhook = {
+            "clientConfig": conversion["webhookClientConfig"],
+            "conversionReviewVersions": conversion["conversionReviewVersions"],
+        }
+        spec["conversion"] = {"strategy": "Webhook", "webhook": webhook}
+    return spec

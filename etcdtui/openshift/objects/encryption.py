@@ -1,0 +1,105 @@
+"""Values that the API server encrypted, and the keys for them in the second file of a backup."""
+
+from __future__ import annotations
+
+import gzip
+import re
+from base64 import b64decode
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+import yaml
+from cryptography.exceptions import InvalidTag
+from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+from cryptography.hazmat.primitives.padding import PKCS7
+
+from etcdtui.etcd.snapshot.verify_resources import BROKEN, Bounded, read_members
+from etcdtui.openshift.objects.wire import Undecodable
+from etcdtui.text import clean
+
+CIPHERS: Final = ("aescbc", "aesgcm")
+LARGEST: Final = 64 << 10  # bytes of a configuration; real ones have one or two thousand
+_PREFIX: Final = re.compile(rb"k8s:enc:([a-z]{1,20}):v\d:([^:]{0,253}):")
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class KeyId:
+    """A key as a value names it."""
+
+    provider: str
+    name: str
+
+    def __str__(self) -> str:
+        return f"{self.provider} key {clean(self.name, 60)}"
+
+
+@dataclass(frozen=True, slots=True)
+class Key:
+    id: KeyId
+    secret: bytes = field(repr=False)
+
+
+def split_encrypted(value: bytes) -> tuple[KeyId, bytes] | None:
+    """The key and the encrypted part; None if the value is not encrypted."""
+    if match := _PREFIX.match(value):
+        return KeyId(match[1].decode(), match[2].decode("utf-8", "replace")), value[match.end() :]
+    return None
+
+
+def parse_keys(config: bytes) -> list[Key]:
+    """The keys of an EncryptionConfiguration; none if it cannot be read."""
+    if len(config) > LARGEST or re.search(rb"[\s\[,:]\*", config):  # aliases multiply without bound
+        return []
+    try:
+        return [
+            Key(KeyId(cipher, str(key["name"])), b64decode(key["secret"]))
+            for resource in yaml.safe_load(config)["resources"]
+            for provider in resource["providers"]
+            for cipher in CIPHERS
+            for key in (provider.get(cipher) or {}).get("keys", ())
+        ]
+    except (yaml.YAMLError, AttributeError, LookupError, RecursionError, TypeError, ValueError):
+        return []  # the parser's message would quote a key
+
+
+def read_archive_keys(resources: Path) -> list[Key]:
+    """The keys in the second file, as far as it can be read; its damage is for ``verify`` to report."""
+    keys: list[Key] = []
+    with suppress(*BROKEN), gzip.open(resources, "rb") as inner:
+        for archive, member in read_members(Bounded(inner)):
+            wanted = member.isfile() and member.name.endswith("/secrets/encryption-config/encryption-config")
+            if wanted and (file := archive.extractfile(member)):
+                keys += parse_keys(file.read(LARGEST + 1))
+    return keys
+
+
+def decrypt_value(etcd_key: bytes, named: KeyId, data: bytes, keys: Iterable[Key]) -> bytes:
+    """Raises Undecodable. Keys may share a name, so each of that name is tried."""
+    if named.provider == "kms":
+        raise Undecodable(
+            "It is encrypted by a KMS, whose key is in no backup: only an API server can read it."
+        )
+    if named.provider not in CIPHERS:
+        raise Undecodable(f"It is encrypted with {named.provider}, which etcdtui does not read.")
+    problem = f"It is encrypted with {named}, which is not in the second file of this backup."
+    for key in keys:
+        if key.id == named:
+            problem = (
+                f"It is encrypted with {named}, but the key of that name in this backup does not open it."
+            )
+            with suppress(InvalidTag, ValueError):
+                if named.provider == "aesgcm":
+                    return AESGCM(key.secret).decrypt(data[:12], data[12:], etcd_key)
+                # CBC has no tag, and a wrong key gives valid padding once in 256 times.
+                if (plain := _decrypt_cbc(key.secret, data)).startswith((b"k8s\0", b'{"')):
+                    return plain
+    raise Undecodable(problem)
+
+
+def _decrypt_cbc(secret: bytes, data: bytes) -> bytes:
+    cipher, padding = Cipher(algorithms.AES(secret), modes.CBC(data[:16])).decryptor(), PKCS7(128).unpadder()
+    return padding.update(cipher.update(data[16:]) + cipher.finalize()) + padding.finalize()

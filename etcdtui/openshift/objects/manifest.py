@@ -1,0 +1,91 @@
+"""An object as a manifest: without what the server sets, without its secrets, as YAML. Pure."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from copy import deepcopy
+from typing import Any, Final
+
+import yaml
+
+MASK: Final = "<masked>"  # no base64, so an API server refuses a Secret with it
+_SERVER_FIELDS: Final = (
+    "uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp",
+    "deletionGracePeriodSeconds", "managedFields", "selfLink",
+)  # fmt: skip
+_WEBHOOKS: Final = ("github", "gitlab", "bitbucket", "generic")
+# Where other kinds than Secret keep one. A list on the way stands for each of its items.
+_SECRET_PATHS: Final = {
+    "Route": ("spec.tls.key",),
+    "OAuthClient": ("secret", "additionalSecrets"),
+    "OAuthAccessToken": ("authorizeToken", "refreshToken"),
+    "BuildConfig": tuple(f"spec.triggers.{hook}.secret" for hook in _WEBHOOKS),
+}
+
+
+def strip_server_fields(body: dict[str, Any]) -> dict[str, Any]:
+    """A copy that ``oc apply -f`` accepts. Owners and cluster IPs stay."""
+    manifest = deepcopy({name: value for name, value in body.items() if name != "status"})
+    for name in _SERVER_FIELDS:
+        manifest.get("metadata", {}).pop(name, None)
+    return manifest
+
+
+def mask_secrets(body: dict[str, Any]) -> dict[str, Any]:
+    """A copy that shows no secret. If it differs from ``body``, an API server refuses it."""
+    masked, kind = deepcopy(body), str(body.get("kind"))
+    if kind == "Secret":
+        for part in ("data", "stringData"):
+            if values := masked.get(part):
+                masked[part] = dict.fromkeys(values, MASK) if isinstance(values, dict) else MASK
+    for path in _SECRET_PATHS.get(kind, ()):
+        _mask_path(masked, path.split("."))
+    annotations = masked.get("metadata", {}).get("annotations")
+    if masked != body and isinstance(annotations, dict):
+        for name, value in annotations.items():
+            # oc apply and its like keep a copy of the whole object here.
+            if str(value).lstrip().startswith("{") or name == "openshift.io/token-secret.value":
+                annotations[name] = MASK
+    return masked
+
+
+def _mask_path(value: Any, path: list[str]) -> None:
+    if isinstance(value, list):
+        for each in value:
+            _mask_path(each, path)
+    elif isinstance(value, dict) and value.get(path[0]):
+        if path[1:]:
+            _mask_path(value[path[0]], path[1:])
+        else:
+            value[path[0]] = {"masked": True}  # any text would be accepted as the secret
+
+
+class _Dumper(yaml.SafeDumper):
+    def ignore_aliases(self, data: Any) -> bool:
+        return True
+
+    def represent_text(self, text: str) -> yaml.ScalarNode:
+        # Go reads more words as booleans or numbers than PyYAML does: y, n, 1e3, 0o7, 089.
+        doubtful = text in ("y", "Y", "n", "N") or (
+            text != "" and text[0] in "+-.0123456789" and _is_number(text)
+        )
+        style = "|" if "\n" in text else '"' if doubtful else None
+        if any(sign in text for sign in "\x85\u2028\u2029"):  # line breaks, unless they are escaped
+            style = '"'
+        return self.represent_scalar("tag:yaml.org,2002:str", text, style)
+
+
+def _is_number(text: str) -> bool:
+    for parse in (float, lambda digits: int(digits, 0)):
+        with suppress(ValueError):
+            parse(text.replace("_", ""))
+            return True
+    return False
+
+
+_Dumper.add_representer(str, _Dumper.represent_text)
+
+
+def dump_yaml(body: dict[str, Any]) -> str:
+    """With sorted keys, as ``oc`` prints it. Control characters are escaped."""
+    return yaml.dump(body, Dumper=_Dumper, allow_unicode=True, width=1 << 30)

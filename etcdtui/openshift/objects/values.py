@@ -1,0 +1,79 @@
+"""Values that the table does not describe: scalars, and messages with a JSON form of their own."""
+
+from __future__ import annotations
+
+import json
+from base64 import b64encode
+from collections.abc import Callable, Mapping
+from datetime import datetime, timedelta
+from typing import Any, Final
+
+from etcdtui.openshift.objects.wire import (
+    Raw,
+    Undecodable,
+    read_integer,
+    read_text,
+    require_bytes,
+    split_fields,
+)
+
+DEEPEST: Final = 100  # levels; the schemas of large operators have about 40
+TOO_DEEP: Final = f"It is nested deeper than {DEEPEST} levels."
+EPOCH: Final = datetime(1970, 1, 1)
+
+
+def parse_json(data: bytes) -> Any:
+    """JSON that can be written again, as JSON and as YAML."""
+    try:
+        value = json.loads(data.decode("utf-8", "replace"), parse_constant=int)  # int refuses NaN
+    except RecursionError as exc:
+        raise Undecodable(TOO_DEEP) from exc
+    except ValueError as exc:
+        raise Undecodable("It is damaged: its JSON cannot be read.") from exc
+    level = [value]
+    for _ in range(DEEPEST):
+        level = [
+            inner
+            for outer in level
+            if isinstance(outer, dict | list)
+            for inner in (outer.values() if isinstance(outer, dict) else outer)
+        ]
+        if not level:
+            return value
+    raise Undecodable(TOO_DEEP)
+
+
+def _get(raw: Raw, number: int, default: Raw) -> Raw:
+    return split_fields(raw).get(number, [default])[-1]
+
+
+def _read_time(raw: Raw, precision: str = "seconds") -> str | None:
+    if raw == b"":
+        return None
+    seconds, nanos = read_integer(_get(raw, 1, 0)), read_integer(_get(raw, 2, 0))
+    try:
+        return (EPOCH + timedelta(0, seconds, nanos // 1000)).isoformat(timespec=precision) + "Z"
+    except OverflowError as exc:
+        raise Undecodable("It is damaged: a time is out of range.") from exc
+
+
+def _read_int_or_string(raw: Raw) -> int | str:
+    return read_text(_get(raw, 3, b"")) if _get(raw, 1, 0) else read_integer(_get(raw, 2, 0))
+
+
+def _read_embedded(raw: Raw) -> Any:
+    return parse_json(require_bytes(_get(raw, 1, b"")) or b"null")
+
+
+SPECIAL: Final[Mapping[str, Callable[[Raw], Any]]] = {
+    "string": read_text,
+    "int": read_integer,
+    "bool": lambda raw: bool(read_integer(raw)),
+    "bytes": lambda raw: b64encode(require_bytes(raw)).decode(),
+    "Time": _read_time,
+    "MicroTime": lambda raw: _read_time(raw, "microseconds"),
+    "Quantity": lambda raw: read_text(_get(raw, 1, b"0")),
+    "IntOrString": _read_int_or_string,
+    "RawExtension": _read_embedded,
+    "FieldsV1": _read_embedded,
+}

@@ -1,0 +1,70 @@
+"""Protobuf's wire format: numbered fields, each a number or bytes."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from etcdtui.errors import EtcdTuiError
+
+Raw = int | bytes
+_FIXED: Final = {1: 8, 5: 4}  # bytes, by wire type
+_ALL_BITS: Final = (1 << 64) - 1
+
+
+class Undecodable(EtcdTuiError):
+    """A stored value gives no object. The message never quotes the value."""
+
+
+def read_varint(data: bytes, at: int) -> tuple[int, int]:
+    """The number, and where it ends."""
+    number = 0
+    for place, byte in enumerate(data[at : at + 10]):
+        number |= (byte & 0x7F) << 7 * place
+        if byte < 0x80:
+            return number & _ALL_BITS, at + place + 1
+    raise Undecodable("It is damaged: a number has no end.")
+
+
+def split_fields(data: Raw) -> dict[int, list[Raw]]:
+    """All occurrences of each field of a message."""
+    data = require_bytes(data)
+    fields: dict[int, list[Raw]] = {}
+    at, end = 0, len(data)
+    while at < end:
+        tag, at = (data[at], at + 1) if data[at] < 0x80 else read_varint(data, at)
+        value: Raw
+        if tag & 7 == 0:
+            value, at = read_varint(data, at)
+        else:
+            length, at = read_varint(data, at) if tag & 7 == 2 else (_FIXED.get(tag & 7, end + 1), at)
+            value, at = data[at : at + length], at + length
+        if at > end or tag < 8:
+            raise Undecodable("It is damaged: a field does not fit into its message.")
+        fields.setdefault(tag >> 3, []).append(value)
+    return fields
+
+
+def require_bytes(raw: Raw) -> bytes:
+    if isinstance(raw, int):
+        raise Undecodable("It is damaged: a number stands in the place of a text.")
+    return raw
+
+
+def read_text(raw: Raw) -> str:
+    return require_bytes(raw).decode("utf-8", "replace")  # as Go does for JSON
+
+
+def read_integer(raw: Raw) -> int:
+    if not isinstance(raw, int):
+        raise Undecodable("It is damaged: a text stands in the place of a number.")
+    return raw - (raw >> 63 << 64)
+
+
+def write_field(number: int, value: Raw) -> bytes:
+    if isinstance(value, int):
+        return _write_varint(number << 3) + _write_varint(value & _ALL_BITS)
+    return _write_varint(number << 3 | 2) + _write_varint(len(value)) + value
+
+
+def _write_varint(number: int) -> bytes:
+    return bytes([number]) if number < 0x80 else bytes([number & 0x7F | 0x80]) + _write_varint(number >> 7)
