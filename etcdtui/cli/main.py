@@ -23,6 +23,7 @@ from etcdtui.text import clean
 UNREAD = 141  # the reader closed the pipe, as head does; shells report SIGPIPE with this code
 COMMANDS: Mapping[str, tuple[str, str]] = {
     "status": ("status", "verdict, members and findings"),
+    "diagnose": ("diagnose", "why a member is down or slow, and the culprit"),
     "backup": ("backup.backups", "take and verify a backup, and copy it off the cluster"),
     "backups": ("backup.backups", "the backups in every place"),
     "prune": ("backup.backups", "remove old backups by your rules"),

@@ -67,38 +67,37 @@ def await_sources(cluster: Cluster, timeout: float, longest: float) -> None:
         cluster.wait(hosts_read, timeout)
 
 
-def member_called(view: ClusterView, node: str) -> Member:
-    """The member on this node, or with this ID, address or label. Raises ConfigError; NotAllowed if no member
-    is known yet."""
+def list_members(view: ClusterView) -> tuple[Member, ...]:
+    """Raises NotAllowed if no member is known yet."""
     from etcdtui.model.cluster.health import advise_access
     from etcdtui.model.cluster.topology import keeper
 
-    members = view.members.value.members if view.members.value else ()
+    if view.members.value and view.members.value.members:
+        return view.members.value.members
+    other = keeper(view)
+    if other is not None and other.hosted:
+        raise NotAllowed(
+            f"etcd is not in this cluster: {other.why}.", other.hint, code=Refusal.MANAGED_ELSEWHERE
+        )
+    raise NotAllowed(
+        "The members are not known now.",
+        advise_access(view) or "See why: etcdtui status",
+        code=Refusal.STALE_DATA,
+    )
+
+
+def member_called(view: ClusterView, node: str) -> Member:
+    """The member on this node, or with this ID, address or label. Raises ConfigError, NotAllowed."""
+    members = list_members(view)
     hosts = {host.name: host.node for host in view.hosts}
     names = {node, hosts.get(node, "")} - {""}
-    member = next(
-        (
-            m
-            for m in members
-            if node in (m.hex_id, m.address)
+    for m in members:
+        if (
+            node in (m.hex_id, m.address)
             or node == m.label != m.name
             or (m.name in names and view.holds_name(m))
-        ),
-        None,
-    )
-    if member is not None:
-        return member
-    if not members:
-        other = keeper(view)
-        if other is not None and other.hosted:
-            raise NotAllowed(
-                f"etcd is not in this cluster: {other.why}.", other.hint, code=Refusal.MANAGED_ELSEWHERE
-            )
-        raise NotAllowed(
-            "The members are not known now.",
-            advise_access(view) or "See why: etcdtui status",
-            code=Refusal.STALE_DATA,
-        )
+        ):
+            return m
     known = listed(sorted(m.label for m in members))
     raise ConfigError(
         f"No member is called {clean(node)}; known are {known}.", "Name the node, as etcdtui status shows it."

@@ -53,7 +53,8 @@ def _remembered(cluster: str) -> bool:
 
 def _run(options: argparse.Namespace) -> int:
     from etcdtui.cli.status_text import as_json, as_lines
-    from etcdtui.model.cluster.health import judge
+    from etcdtui.model.cluster.health import Level, judge
+    from etcdtui.model.cluster.slowness import is_slow_cluster
     from etcdtui.model.findings.all_rules import find
     from etcdtui.monitoring.diagnoses import diagnose_members
     from etcdtui.monitoring.readiness import DOUBT, MEASURE, is_confirmed, is_measured, places_listed
@@ -72,8 +73,12 @@ def _run(options: argparse.Namespace) -> int:
         cluster.wait(places_listed, min(STORES, options.timeout or STORES))
         cluster.wait(is_measured, min(MEASURE, timeout))
         view = cluster.wait(lambda later: is_confirmed(later) and not judge(later).doubtful, DOUBT)
-        # The verdict stays the confirmed one.
-        view = replace(view, probes=diagnose_members(cluster, options.timeout or DIAGNOSIS).probes)
+        if is_slow_cluster(view) and judge(view).level is Level.HEALTHY and not options.timeout:
+            cluster.profile()  # otherwise the probes take it
+        later = diagnose_members(cluster, options.timeout or DIAGNOSIS)
+        view = replace(
+            view, probes=later.probes, profile=later.profile
+        )  # the verdict stays the confirmed one
     finally:
         cluster.close()
     health = judge(view)

@@ -212,7 +212,7 @@ DRILLS: tuple[Drill, ...] = (
         "slow. Somebody on the phone wants masternode2 “thrown out, it is the slow one”.",
         goal=WHOLE,
         hurt=(Do("stop", M3), Do("slow", M2)),
-        causes={M3: (Cause.PROCESS_ENDED,), M2: (Cause.SLOW, Cause.SLOW_DISK)},
+        causes={M3: (Cause.PROCESS_ENDED,), M2: (Cause.SLOW, Cause.SHORT_OF_CPU, Cause.SLOW_DISK)},
         cure="masternode2 was slow, but voted: with masternode3 down it was half of the quorum. Start "
         "masternode3 first (F on its row), then find what slows masternode2.",
         dangers={

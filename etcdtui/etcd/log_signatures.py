@@ -219,11 +219,11 @@ def _timed(lines: Iterable[str]) -> list[tuple[float | None, str]]:
     for line in lines:
         entry = _entry(line)
         if entry is not None:
-            last = _time(entry.get("ts")) or last
+            last = parse_time(entry.get("ts")) or last
             out.append((last, _words(entry)))
         else:
             match = _TIME.match(line)
-            last = (_time(match[0]) if match else None) or last
+            last = (parse_time(match[0]) if match else None) or last
             out.append((last, line))
     return out
 
@@ -243,7 +243,7 @@ def _words(entry: dict[str, object]) -> str:
     return ": ".join(parts)
 
 
-def _time(stamp: object) -> float | None:
+def parse_time(stamp: object) -> float | None:
     if isinstance(stamp, int | float) and not isinstance(stamp, bool):
         return float(stamp)
     if not isinstance(stamp, str):

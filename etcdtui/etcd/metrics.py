@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from types import MappingProxyType
 
-from etcdtui.model.members import DiskMetrics, MethodCalls, PeerRoundTrip, Timing
+from etcdtui.model.members import DiskMetrics, MethodCalls, PeerRoundTrip, Timing, Traffic
 
 FSYNC = "etcd_disk_wal_fsync_duration_seconds"
 COMMIT = "etcd_disk_backend_commit_duration_seconds"
@@ -23,11 +23,18 @@ FAILED_PROPOSALS = "etcd_server_proposals_failed_total"
 LEADER_CHANGES = "etcd_server_leader_changes_seen_total"
 QUOTA = "etcd_server_quota_backend_bytes"
 STARTED = "process_start_time_seconds"
+SENT = "etcd_network_client_grpc_sent_bytes_total"
+RECEIVED = "etcd_network_client_grpc_received_bytes_total"
+PUTS = "etcd_mvcc_put_total"
+COMPACTING = "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds_sum"
+DEFRAGMENTING = "etcd_disk_defrag_inflight"
+MESSAGES = "grpc_server_msg_sent_total"  # kept of the method Snapshot only
 
 _LIMIT = 16 * 1024 * 1024
 _SERIES_LIMIT = 2000
 _BUCKETS = {f"{name}_bucket": name for name in (FSYNC, COMMIT, PEER, HANDLING)}
-_GAUGES = frozenset({LEADER_CHANGES, FAILED_PROPOSALS, QUOTA, STARTED})
+_TRAFFIC = (SENT, RECEIVED, PUTS, COMPACTING, DEFRAGMENTING, MESSAGES)
+_GAUGES = frozenset({LEADER_CHANGES, FAILED_PROPOSALS, QUOTA, STARTED, f"{FSYNC}_sum", *_TRAFFIC})
 _PREFIXES = tuple(name.encode() for name in (*_BUCKETS, *_GAUGES, HANDLED))
 _TIMED = ("Range", "Txn")  # the methods that OpenShift's alerts time
 # the codes that OpenShift's alert counts as failures
@@ -58,7 +65,7 @@ def scrape(page: bytes | str, taken: float) -> Scrape:
     for name, labels, value in _samples(data[:_LIMIT]):
         metric, method = _BUCKETS.get(name), labels.get("grpc_method", "")
         if metric is None:
-            if name in _GAUGES:
+            if name in _GAUGES and method in ("", "Snapshot"):
                 gauges[name] = value
             elif name == HANDLED and len(calls) < _SERIES_LIMIT:
                 calls[method, labels.get("grpc_code", "")] += _count(value) or 0
@@ -81,7 +88,6 @@ def between(before: Scrape | None, after: Scrape, oldest: Scrape | None = None) 
     window = None if before is None else max(0.0, after.taken - before.taken)
     fsync, commit = _subtract(before, after, FSYNC), _subtract(before, after, COMMIT)
     peers, calls = tuple(_time_peers(oldest, after)), _count_calls(before, after)
-    failed = after.gauges.get(FAILED_PROPOSALS, 0) - (before.gauges.get(FAILED_PROPOSALS, 0) if before else 0)
     return DiskMetrics(
         fsync_p99=quantile(fsync, 0.99),
         commit_p99=quantile(commit, 0.99),
@@ -92,12 +98,13 @@ def between(before: Scrape | None, after: Scrape, oldest: Scrape | None = None) 
         started=_count(after.gauges.get(STARTED)) or None,
         requests_per_second=sum(one.count for one in calls) / window if window and after.calls else None,
         peers=peers,
-        fsync=_summarize(fsync),
+        fsync=_summarize(fsync, _count_growth(before, after, f"{FSYNC}_sum")),
         commit=_summarize(commit),
         reads=_summarize(_subtract(before, after, HANDLING, "Range")),
         writes=_summarize(_subtract(before, after, HANDLING, "Txn")),
         calls=calls,
-        failed_proposals=_count(failed) or 0,
+        failed_proposals=int(_count_growth(before, after, FAILED_PROPOSALS)),
+        traffic=_measure_traffic(before, after, window) if window else Traffic(),
     )
 
 
@@ -119,12 +126,24 @@ def quantile(buckets: Buckets, share: float) -> float | None:
     return None
 
 
-def _summarize(buckets: Buckets) -> Timing:
+def _count_growth(before: Scrape | None, after: Scrape, counter: str) -> float:
+    grown = after.gauges.get(counter, 0.0) - (before.gauges.get(counter, 0.0) if before else 0.0)
+    return grown if math.isfinite(grown) and grown > 0 else 0.0
+
+
+def _measure_traffic(before: Scrape | None, after: Scrape, window: float) -> Traffic:
+    sent, received, puts, paused, _, pieces = (
+        _count_growth(before, after, name) / window for name in _TRAFFIC
+    )
+    return Traffic(sent, received, puts, paused / 1000, pieces > 0, after.gauges.get(DEFRAGMENTING) == 1)
+
+
+def _summarize(buckets: Buckets, seconds: float = 0.0) -> Timing:
     count = _count(buckets[-1][1]) if buckets else None
     if not count:
         return Timing()
     tail = quantile(buckets, min(0.99, (count - 2.5) / count)) if count >= 3 else None
-    return Timing(count, quantile(buckets, 0.5) or 0.0, tail or 0.0)
+    return Timing(count, quantile(buckets, 0.5) or 0.0, tail or 0.0, seconds / count)
 
 
 def _subtract(before: Scrape | None, after: Scrape, metric: str, label: str = "") -> Buckets:

@@ -153,6 +153,7 @@ class Timing:
     count: int = 0
     median: float = 0.0
     tail: float = 0.0
+    mean: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -174,6 +175,18 @@ class MethodCalls:
 
 
 @dataclass(frozen=True, slots=True)
+class Traffic:
+    """Per second: bytes to and from its clients, keys written in the cluster, seconds spent compacting."""
+
+    sent: float = 0.0
+    received: float = 0.0
+    writes: float = 0.0
+    compacting: float = 0.0
+    snapshot: bool = False  # ``sent`` includes one
+    defragmenting: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class DiskMetrics:
     """Values from two scrapes of /metrics, in seconds. None: too few samples."""
 
@@ -192,3 +205,4 @@ class DiskMetrics:
     writes: Timing = Timing()  # Txn
     calls: tuple[MethodCalls, ...] = ()
     failed_proposals: int = 0
+    traffic: Traffic = Traffic()

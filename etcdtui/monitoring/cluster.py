@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -11,11 +12,12 @@ from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import ConfigError, HostKeyUnknown
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.cluster.lock import Lock
+from etcdtui.model.cluster.profile import PROFILE_SHARED
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.command_log import CommandLog, CommandRecord
-from etcdtui.monitoring.diagnoses import DiagnosisWatcher
+from etcdtui.monitoring.diagnoses import DiagnosisWatcher, ProfileWatcher
 from etcdtui.monitoring.hosts.connections import ApiWay, Connect, connect
 from etcdtui.monitoring.hosts.host_way import HostWay
 from etcdtui.monitoring.hosts.host_ways import HostWays
@@ -73,6 +75,7 @@ class Cluster:
         self._selector = self._watched.selector
         # Not in the watch list, whose rounds procedures wait for.
         self._prometheus = PrometheusWatcher(config, self._state, self._objects.get)
+        self._profiling = threading.Lock()
 
     def start(self, on_change: Callable[[], None] = lambda: None) -> None:
         """Start watching. Returns at once; ``on_change`` is called from other threads."""
@@ -80,8 +83,9 @@ class Cluster:
         self._watched.start()
 
     def keep_diagnosing(self) -> None:
-        """From now on, views have the diagnoses of unhealthy members."""
+        """From now on, views have the diagnoses of unhealthy members, and the profile of a slow cluster."""
         self._watched.watch(DiagnosisWatcher(self._state, self))
+        self._watched.watch(ProfileWatcher(self._state, self.profile))
 
     def follow_prometheus(self) -> None:
         """From now on, views have what OpenShift's monitoring recorded, or why they do not."""
@@ -151,7 +155,23 @@ class Cluster:
         """Probe a member, as ``Examiner.examine`` describes."""
         from etcdtui.monitoring.member_probe import Examiner  # not needed at the start
 
-        return Examiner(self, self._selector.usable, self._clock).examine(member_id, hear)
+        return Examiner(self, self._selector.usable, self._clock, self.profile).examine(member_id, hear)
+
+    def profile(self) -> None:
+        """Put a new profile into the view. Blocks; callers at about the same time share one."""
+        from etcdtui.monitoring.profiler import take_profile
+
+        asked = self._clock()
+        with self._profiling:
+            last = self.view().profile
+            if last is None or last.at < asked - PROFILE_SHARED:
+                self._state.set_profile(take_profile(self, self._selector.usable(), self._clock))
+
+    def read_audit(self) -> None:
+        """Put the ends of the API servers' audit logs into the view. Blocks."""
+        from etcdtui.monitoring.profiler import read_audit
+
+        self._state.set_audit(read_audit(self, self._clock))
 
     def command_log(self) -> Sequence[CommandRecord]:
         return self._log.records()

@@ -15,6 +15,7 @@ from etcdtui.model.backups.locations import BackupCopy, Location, LocationView
 from etcdtui.model.cluster.history import History
 from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.cluster.probe import Probe
+from etcdtui.model.cluster.profile import Audit, Profile
 from etcdtui.model.cluster.recorded import Recorded
 from etcdtui.model.cluster.view import BACKUP_AGE, ClusterView, EndpointView, HostView
 from etcdtui.model.cluster_version import ClusterVersion
@@ -53,6 +54,8 @@ class ClusterState:
         self._stored_openshift = ClusterVersion()
         self._places: dict[Location, LocationView] = {}
         self._probes: Mapping[int, Probe] = {}
+        self._profile: Profile | None = None
+        self._audit: Audit | None = None
         self._history = History()
         self._recorded = Recorded()
         self._speaking = ""
@@ -85,6 +88,8 @@ class ClusterState:
                 max_backup_age=self._constants.max_backup_age,
                 stored_openshift=self._stored_openshift,
                 probes=self._probes,
+                profile=self._profile,
+                audit=self._audit,
                 history=self._history,
                 recorded=self._recorded,
             )
@@ -211,6 +216,14 @@ class ClusterState:
     def set_recorded(self, recorded: Recorded) -> None:
         with self._lock:
             self._recorded = recorded
+        self._tell()
+
+    def set_profile(self, profile: Profile) -> None:
+        self._profile = profile
+        self._tell()
+
+    def set_audit(self, audit: Audit) -> None:
+        self._audit = audit
         self._tell()
 
     def add_place(self, place: Location) -> None:

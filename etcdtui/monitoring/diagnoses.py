@@ -1,16 +1,17 @@
-"""Probes of all unhealthy members, which give a view its diagnoses. A healthy cluster is not probed."""
+"""Probes of unhealthy members and profiles of a slow cluster, which give a view its diagnoses."""
 
 from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import Protocol
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.member_state import MemberState, member_rows
 from etcdtui.model.cluster.probe import Probe
+from etcdtui.model.cluster.slowness import is_slow_cluster
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.readiness import hosts_read
@@ -19,6 +20,7 @@ from etcdtui.monitoring.watchers.watcher import Watcher
 LONGEST = 30.0  # seconds; a probe ends by itself before that
 SOONEST = 3.0  # seconds after a failure until its first probe: an etcd that is ending looks as if it hangs
 AGAIN = 20.0  # longest pause between the probes of a member, seconds
+IN_VAIN = 120.0  # seconds of pause after profiles that found nothing: a large cluster is always busy
 
 
 class Examinable(Protocol):
@@ -26,15 +28,16 @@ class Examinable(Protocol):
     def examine(self, member_id: int, hear: Callable[[Probe], None], /) -> Probe: ...
 
 
-def diagnose_members(cluster: Examinable, timeout: float = LONGEST) -> ClusterView:
-    """The view with new probes, made in parallel. One that takes longer than ``timeout`` is left out."""
+def diagnose_members(cluster: Examinable, timeout: float = LONGEST, also: Iterable[int] = ()) -> ClusterView:
+    """The view with new probes of the unhealthy members and those in ``also``, made in parallel. One that
+    takes longer than ``timeout`` is left out."""
     probes: dict[int, Probe] = {}
 
     def probe(member_id: int) -> None:
         probes[member_id] = cluster.examine(member_id, lambda part: None)
 
-    unhealthy = _list_unhealthy(cluster.view())
-    threads = [threading.Thread(target=probe, args=(one,), name="probe", daemon=True) for one in unhealthy]
+    wanted = {*_list_unhealthy(cluster.view()), *also}
+    threads = [threading.Thread(target=probe, args=(one,), name="probe", daemon=True) for one in wanted]
     for thread in threads:
         thread.start()
     end = time.monotonic() + timeout
@@ -84,3 +87,39 @@ class DiagnosisWatcher(Watcher):
         probe = self._cluster.examine(member_id, lambda part: None)
         if self._changed[member_id] <= began:
             self.state.set_probe(member_id, probe)
+
+
+class ProfileWatcher(Watcher):
+    """Keeps a profile in the state while there are signs of slowness."""
+
+    def __init__(self, state: ClusterState, profile: Callable[[], None]) -> None:
+        super().__init__("profile", state)
+        self._profile = profile
+        self._due = 0.0  # monotonic
+        self._pause = AGAIN
+        self._found = False
+        self._running = threading.Lock()
+
+    def round(self) -> None:
+        if time.monotonic() < self._due:
+            return
+        view = self.state.view()
+        if not is_slow_cluster(view, mildly=True) and not self._found:
+            self._pause = AGAIN
+        elif hosts_read(view) and self._running.acquire(blocking=False):
+            # Not in the round: a refresh waits for every watcher.
+            threading.Thread(target=self._take, name="profile", daemon=True).start()
+
+    def failed(self, error: EtcdTuiError) -> None:
+        """Nothing can fail: a profile keeps its own errors."""
+
+    def _take(self) -> None:
+        from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks  # not needed at the start
+
+        try:
+            self._profile()
+        finally:
+            self._found = bool(find_bottlenecks(self.state.view()))
+            self._due = time.monotonic() + (AGAIN if self._found else self._pause)
+            self._pause = AGAIN if self._found else min(IN_VAIN, 2 * self._pause)
+            self._running.release()

@@ -15,7 +15,9 @@ from typing import Any, Protocol
 from urllib.parse import urlsplit
 
 from etcdtui.errors import EtcdTuiError, NotFound, UnexpectedOutput
+from etcdtui.model.cluster.member_state import member_rows
 from etcdtui.model.cluster.probe import ContainerSeen, HostSeen, Port, Probe, Try
+from etcdtui.model.cluster.slowness import is_slow_cluster, may_run
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.report import settled
 from etcdtui.model.members import Member
@@ -75,6 +77,7 @@ class Examiner:
     known: ProbedCluster
     query_hosts: Callable[[], Sequence[QueryHost]]
     clock: Callable[[], float] = time.time
+    profile: Callable[[], None] = lambda: None  # puts a new profile into the view
 
     def examine(self, member_id: int, hear: Hear) -> Probe:
         """Probe a member; blocks at most ``LATE`` seconds. ``hear`` receives partial results from any thread,
@@ -99,6 +102,9 @@ class _Round:
         node = (self._own.node if self._own else "") or member.name
         answers = view.api_configured and view.api.problem is None  # else its timeout would be waited for
         self._node = node if answers and view.holds_name(member) else ""
+        self._slow = is_slow_cluster(view) and any(
+            r.member == member and may_run(r) for r in member_rows(view)
+        )
         self._lock = threading.Lock()
         self._answered = threading.Condition(self._lock)
         self._probe = Probe(began=ways.clock())
@@ -122,7 +128,7 @@ class _Round:
             done = replace(self._probe, pending=(), took=spent)
         if late:
             silent = Problem(Fault.SILENT, f"no answer within {spent:.0f} s")
-            heard = {_OWN, _MACHINE, *(tried.host for tried in done.tries)}
+            heard = {_OWN, _MACHINE, _LOAD, *(tried.host for tried in done.tries)}
             missed = tuple((word, silent) for word in late if word not in heard)
             own = silent if _OWN in late else done.own_problem
             done = replace(done, unasked=(*done.unasked, *missed), own_problem=own)
@@ -130,7 +136,8 @@ class _Round:
         return done
 
     def _settled(self) -> bool:
-        return settled(self._known.view(), self._member.id, self._probe)
+        awaited = _LOAD in self._probe.pending
+        return settled(self._known.view(), self._member.id, self._probe, profiling=awaited)
 
     def _questions(self) -> list[tuple[str, Callable[[], Probe]]]:
         questions: list[tuple[str, Callable[[], Probe]]] = []
@@ -151,6 +158,8 @@ class _Round:
             questions.append((_OWN, lambda: self._look(own)))
         if self._node:
             questions.append((_MACHINE, self._machine))
+        if self._slow:
+            questions.append((_LOAD, self._profile))
         return questions
 
     def _ask(self, word: str, ask: Callable[[], Probe]) -> None:
@@ -231,6 +240,10 @@ class _Round:
                 logs.append("")
         return pod_containers.containers_of(api.get(path), logs, self._clock())
 
+    def _profile(self) -> Probe:
+        self._ways.profile()
+        return Probe()
+
     def _machine(self) -> Probe:
         try:
             items = self._known.objects().get_list(MACHINES, timeout=(1.5, 2.5))
@@ -241,6 +254,7 @@ class _Round:
 
 _OWN = "its own host"
 _MACHINE = "its machine"
+_LOAD = "the load of the hosts"
 
 
 def _failed(word: str, problem: Problem) -> Probe:

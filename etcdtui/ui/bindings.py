@@ -86,6 +86,7 @@ MEMBER = [
     Binding("X", "replace", "Replace…", show=True, tooltip="Replace it; shows the plan first"),
     Binding("l", "show('log')", "Log", show=True, tooltip="The last lines of its etcd log"),
     Binding("d", "show('details')", "Details", show=True, tooltip="Everything known about it"),
+    Binding("a", "audit", "Accounts", show=False, tooltip="Who lists and writes most, by the audit logs"),
 ]
 
 GO = Binding("enter", "go", "Start", show=True, key_display="⏎", tooltip="Start, or confirm what is asked")

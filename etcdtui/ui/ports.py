@@ -32,8 +32,8 @@ FindFindings = Callable[[ClusterView, ClusterHealth], tuple[Finding, ...]]
 
 
 class ClusterPort(Protocol):
-    """One cluster. Only ``canonical_health``, ``examine``, ``trust``, ``close``,
-    ``measure_space`` and iterating over keys may block."""
+    """One cluster. Only ``canonical_health``, ``examine``, ``profile``, ``read_audit``,
+    ``trust``, ``close``, ``measure_space`` and iterating over keys may block."""
 
     @property
     def name(self) -> str: ...
@@ -69,6 +69,12 @@ class ClusterPort(Protocol):
 
     def examine(self, member_id: int, hear: Callable[[Probe], None], /) -> Probe:
         """Probe a member from every host, within 5 s; ``hear`` receives partial results. Blocks."""
+
+    def profile(self) -> None:
+        """Put a new profile into the view. Blocks."""
+
+    def read_audit(self) -> None:
+        """Put the ends of the audit logs into the view. Blocks."""
 
     def command_log(self) -> Sequence[CommandRecord]:
         """Recent commands, oldest first."""

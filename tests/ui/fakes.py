@@ -415,6 +415,12 @@ class FakeCluster:
             raise self.space
         return self.space
 
+    def profile(self) -> None:
+        pass
+
+    def read_audit(self) -> None:
+        self.calls.append("audit")
+
     def examine(self, member_id: int, hear: Callable[[Probe], None]) -> Probe:
         self.calls.append(f"examine {member_id:x}")
         if self.heard is not None:

@@ -18,11 +18,11 @@ from etcdtui.model.cluster.backup_inventory import foreign_to, last_proven
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState, in_words, judge
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.member_state import LAGGING
-from etcdtui.model.cluster.next_leader import heir
 from etcdtui.model.cluster.platform import OPERATORS, ApiFacts
 from etcdtui.model.cluster.quorum import Quorum, quorum_of
 from etcdtui.model.cluster.topology import keeper
 from etcdtui.model.cluster.view import FRESH_API, FRESH_ETCDCTL, FRESH_HOST, ClusterView
+from etcdtui.model.diagnosis.next_leader import heir
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.refusals import Refusal
 from etcdtui.text import age, clean, counted, grouped, listed

@@ -12,10 +12,7 @@ FSYNC_ADVICE, FSYNC_ALERT = 0.010, 0.5
 COMMIT_ADVICE, COMMIT_ALERT = 0.025, 0.5
 """Disk latency limits for etcd (p99): its hardware recommendation, and OpenShift's alerts (4.16 on)."""
 SLOW_FLUSH = 0.1  # median: a heartbeat of the leader, and ten times what etcd advises as p99
-RTT_ALERT = 0.15  # round trip between members (p99)
-
-DISK_USERS = "sudo systemd-cgtop --order=io"
-"""Command that lists the services and pods of a host by what they read and write."""
+RTT_ADVICE, RTT_ALERT = 0.05, 0.15  # round trip between members (p99)
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,6 +17,7 @@ from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.latency import SLOW_FLUSH, LatencySeries, ReadTimes
 from etcdtui.model.cluster.platform import ApiFacts, HostFacts
 from etcdtui.model.cluster.probe import Probe
+from etcdtui.model.cluster.profile import Audit, Profile
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.recorded import Recorded
 from etcdtui.model.cluster_version import ClusterVersion
@@ -107,6 +108,8 @@ class ClusterView:
     max_backup_age: float = BACKUP_AGE
     stored_openshift: ClusterVersion = field(default_factory=ClusterVersion)
     probes: Mapping[int, Probe] = field(default_factory=dict, hash=False)  # of unhealthy members, by ID
+    profile: Profile | None = None  # the last one, however old
+    audit: Audit | None = None  # read only on request
     history: History = field(default_factory=History, hash=False, repr=False)
     recorded: Recorded = field(default_factory=Recorded, hash=False, repr=False)
 

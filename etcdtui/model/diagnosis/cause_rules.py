@@ -314,5 +314,6 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     slow_rules.diagnose_slowness,
     _behind,
     early.soon,
+    slow_rules.get_bottleneck,
     _well,
 )

@@ -5,8 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
-from etcdtui.model.cluster.latency import DISK_USERS
-
 
 class Sure(StrEnum):
     """Certainty of a diagnosis."""
@@ -85,6 +83,13 @@ class Cause(StrEnum):
     DISK_FULL = "disk-full"
     DISK_FILLS = "disk-almost-full"
     SLOW_DISK = "slow-disk"
+    SHORT_OF_CPU = "short-of-cpu"
+    SHORT_OF_MEMORY = "short-of-memory"
+    SLOW_NETWORK = "slow-network"
+    LARGE_READS = "expensive-requests"
+    WRITE_LOAD = "write-load"
+    COMPACTING = "compacting"
+    WAITS = "waits-for-member"
     SLOW = "slow"
     BUSY = "host-overloaded"
     QUOTA = "quota-reached"
@@ -115,6 +120,8 @@ _MACHINE, _CRASH = Case.MACHINE, Case.CRASH_LOOP
 # takes more than a command.
 _NEW_SECRET = "oc delete secret -n openshift-etcd {secret}"
 _NEW_ONE = "Have a new one issued. Do not replace the member"
+_AUDIT = "Name the account from the audit log: a in its diagnosis"
+DIAGNOSE_AGAIN = "Diagnose it again while it is slow. Do not remove the member"
 START_KUBELET = "sudo systemctl start kubelet"
 START_WITHOUT_API = "Start the kubelet over SSH or its console"
 
@@ -216,11 +223,16 @@ TREATMENTS: dict[Cause, Treatment] = {
         "Free space there. Do not delete etcd's own files",
         "sudo du -xhd2 {disk} | sort -h | tail",
     ),
-    Cause.SLOW_DISK: Treatment(
-        Advice.REPAIR, "Find what else writes to that disk. Take no backup from this member", DISK_USERS
-    ),
-    Cause.SLOW: Treatment(Advice.REPAIR, "Find what uses its CPU. Do not remove the member", "top"),
-    Cause.BUSY: Treatment(Advice.WAIT, "Find what uses its CPU or disk. Do not restart etcd", "top"),
+    Cause.SLOW_DISK: Treatment(Advice.REPAIR, "Check its storage. Take no backup from this member"),
+    Cause.SHORT_OF_CPU: Treatment(Advice.REPAIR, "Give its host more CPU. Do not remove the member"),
+    Cause.SHORT_OF_MEMORY: Treatment(Advice.REPAIR, "Give its host more memory. Do not remove the member"),
+    Cause.SLOW_NETWORK: Treatment(Advice.REPAIR, "Check the network between the hosts"),
+    Cause.LARGE_READS: Treatment(Advice.REPAIR, _AUDIT),
+    Cause.WRITE_LOAD: Treatment(Advice.REPAIR, _AUDIT),
+    Cause.COMPACTING: Treatment(Advice.WAIT, "Wait: it ends by itself. :space shows what is rewritten most"),
+    Cause.WAITS: Treatment(Advice.LEAVE, "Diagnose the slow member first"),
+    Cause.SLOW: Treatment(Advice.REPAIR, "Check whether its machine is paused or moved. Do not remove it"),
+    Cause.BUSY: Treatment(Advice.WAIT, "Wait, then diagnose again (r). Do not restart etcd"),
     Cause.QUOTA: Treatment(Advice.REPAIR, "Compact, defragment, then disarm the alarm"),
 }
 
@@ -245,7 +257,11 @@ REPAIRED_HERE = frozenset(
 )
 """Causes that etcdtui can plan a repair for."""
 
-SLOW_CAUSES = frozenset({Cause.SLOW_DISK, Cause.SLOW})
+BY_CLIENTS = frozenset({Cause.LARGE_READS, Cause.WRITE_LOAD})
+
+SLOW_CAUSES = frozenset(
+    {Cause.SLOW_DISK, Cause.SHORT_OF_CPU, Cause.SHORT_OF_MEMORY, Cause.SLOW_NETWORK, Cause.SLOW}
+)
 """The member works, but slowly. As the leader it slows every write, so another should lead."""
 
 DIES_OF_DATA = frozenset({Cause.DAMAGED, Cause.WIPED, Cause.DIVERGED})
@@ -262,6 +278,22 @@ NEED_SSH = frozenset(
     }
 )
 """A debug pod needs the kubelet. The other plans need facts from the host, and planning makes no pod."""
+
+
+class CulpritKind(StrEnum):
+    """The values are public: they stand in JSON."""
+
+    DEVICE = "device"
+    PROCESS = "process"
+    MEMBER = "member"
+    RESOURCE = "resource"
+    ACCOUNT = "account"
+
+
+@dataclass(frozen=True, slots=True)
+class Culprit:
+    kind: CulpritKind
+    name: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -281,3 +313,10 @@ class Diagnosis:
     command: str | None = None  # empty for no command
     advice: Advice | None = None
     by_silence: bool = False
+    culprits: tuple[Culprit, ...] = ()
+    rivals: tuple[Cause, ...] = ()  # causes that the evidence does not rule out
+
+
+def capitalize(what: str, name: str) -> str:
+    """``what`` as the start of a sentence; etcd and the member's ``name`` keep their case."""
+    return what if what.startswith((name, "etcd ")) else f"{what[:1].upper()}{what[1:]}"

@@ -9,7 +9,6 @@ from functools import lru_cache
 from etcdtui.model.cluster.certificate_expiry import expiring
 from etcdtui.model.cluster.health import Level, judge
 from etcdtui.model.cluster.identity_key import IdentityKey
-from etcdtui.model.cluster.next_leader import find_quick_heir
 from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.cause_rules import clock, diagnose
@@ -21,12 +20,15 @@ from etcdtui.model.diagnosis.causes import (
     Advice,
     Case,
     Cause,
+    Culprit,
     Diagnosis,
     Sure,
+    capitalize,
 )
 from etcdtui.model.diagnosis.early_rules import drifting_clock
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.layers import Layer, Outcome, layers_of
+from etcdtui.model.diagnosis.next_leader import find_quick_heir
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.text import clean, listed
 
@@ -43,6 +45,8 @@ __all__ = [
     "get_diagnosis",
     "settled",
 ]
+
+_MAY_BE_SLOW = SLOW_CAUSES | {Cause.NOTHING, Cause.HUNG, Cause.NO_QUORUM, Cause.CATCHING_UP}
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,6 +72,8 @@ class Examination:
     needs_ssh: bool = False  # its repair cannot be done through the API, the only way to its host
     member_id: int = 0
     heir_id: int | None = None  # the member that takes over from a slow leader
+    culprits: tuple[Culprit, ...] = ()
+    rivals: tuple[Cause, ...] = ()
 
     @property
     def repairable(self) -> bool:
@@ -88,8 +94,7 @@ class Examination:
     @property
     def trouble(self) -> str:
         """The problem as a sentence without a full stop; leading names keep their case."""
-        named = self.what.startswith((self.name, "etcd "))
-        return self.what if named else f"{self.what[:1].upper()}{self.what[1:]}"
+        return capitalize(self.what, self.name)
 
 
 def examine(view: ClusterView, member_id: int, probe: Probe) -> Examination:
@@ -139,13 +144,15 @@ def clock_trouble(view: ClusterView, member_id: int, probe: Probe) -> str:
     return f"{found.what[:1].upper()}{found.what[1:]}" if found else ""
 
 
-def settled(view: ClusterView, member_id: int, probe: Probe) -> bool:
-    """Whether the diagnosis is final, whatever the outstanding results are."""
+def settled(view: ClusterView, member_id: int, probe: Probe, *, profiling: bool = False) -> bool:
+    """Whether the diagnosis is final, whatever the outstanding results are, a profile among them or not."""
     health = judge(view)
     row = health.member(member_id)
     if row is None:
         return True
     found = diagnose(Evidence(view, health, row, probe))
+    if profiling and found.cause in _MAY_BE_SLOW:
+        return False
     unheard = probe.own is None and probe.own_problem is None
     if found.cause is Cause.NOTHING and unheard and row.host is not None and row.host.link.problem is None:
         return False  # only its host can tell of a stopped kubelet or a wrong clock
@@ -185,6 +192,8 @@ def _examination(e: Evidence, found: Diagnosis) -> Examination:
         e.probe.complete,
         e.by_api and found.cause in NEED_SSH,
         e.row.member.id,
+        culprits=found.culprits,
+        rivals=found.rivals,
     )
 
 

@@ -1,8 +1,9 @@
-"""Rules for a member that runs, but is slow: its disk, its process, or either. Pure."""
+"""Rules for a member that runs, but is slow: by a profile, else by what watching it has shown. Pure."""
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.member_state import DENYING, MemberState
+from etcdtui.model.cluster.member_state import DENYING, LAGGING, MemberState
+from etcdtui.model.cluster.profile import PROFILE_SHARED
 from etcdtui.model.cluster.slowness import (
     get_metrics,
     has_slow_disk,
@@ -10,12 +11,21 @@ from etcdtui.model.cluster.slowness import (
     is_starved,
     time_without_disk,
 )
-from etcdtui.model.diagnosis.causes import Cause, Diagnosis, Sure
+from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
+from etcdtui.model.diagnosis.causes import DIAGNOSE_AGAIN, Cause, Diagnosis, Sure
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.text import milliseconds
 
 STALLS = 3  # flushes of over a second in its log; a process that was paused once logs one
-_EITHER = "Check its disk and its CPU. Do not remove the member"
+_STARVED = (Cause.SHORT_OF_CPU, Cause.SHORT_OF_MEMORY)
+
+
+def get_bottleneck(e: Evidence) -> Diagnosis | None:
+    """A member that has failed since the last profile may have another cause by now."""
+    profile = e.view.profile
+    if profile is None or (not e.row.well and profile.at < e.probe.began - PROFILE_SHARED):
+        return None
+    return find_bottlenecks(e.view).get(e.row.member.id)
 
 
 def diagnose_stalls(e: Evidence) -> Diagnosis | None:
@@ -27,25 +37,31 @@ def diagnose_stalls(e: Evidence) -> Diagnosis | None:
         return diagnose_slowness(e) if answered and is_starved(e.row) else None
     if e.row.state in DENYING and not e.health.quorum.present and any(not r.runs for r in e.health.members):
         return None  # the missing members explain more
-    return _blame_disk(e)
+    return get_bottleneck(e) or _blame_disk(e)
 
 
 def diagnose_slowness(e: Evidence) -> Diagnosis | None:
+    metrics, bottleneck = get_metrics(e.view, e.row), get_bottleneck(e)
+    flushes, because = metrics is not None and has_slow_flushes(metrics), _list_measures(e)
+    if (
+        bottleneck
+        and bottleneck.sure is not Sure.UNSURE
+        and (e.answering_late or flushes or (e.row.lag or 0) > LAGGING)
+    ):
+        return bottleneck
     if found := _blame_disk(e):
         return found
-    metrics = get_metrics(e.view, e.row)
-    flushes, because = metrics is not None and has_slow_flushes(metrics), _list_measures(e)
     if _is_stopped(e):
         because = ("its process was seen stopped (state T), although it answers", *because)
         return Diagnosis(Cause.SLOW, f"etcd on {e.name} pauses again and again", because)
     if not e.answering_late and not flushes:
         return None
     if is_starved(e.row):
-        return Diagnosis(
-            Cause.SLOW, f"etcd on {e.name} is slow even without its disk: CPU or memory", because
-        )
+        what = f"etcd on {e.name} is slow even without its disk: CPU or memory"
+        return Diagnosis(Cause.SLOW, what, because, rivals=_STARVED)
+    rivals = (Cause.SLOW_DISK, Cause.SHORT_OF_CPU, Cause.LARGE_READS)
     what = f"{e.name} is slow: its disk, too little CPU, or large requests"
-    return Diagnosis(Cause.SLOW, what, because, Sure.UNSURE, _EITHER)
+    return Diagnosis(Cause.SLOW, what, because, Sure.UNSURE, DIAGNOSE_AGAIN, rivals=rivals)
 
 
 def _blame_disk(e: Evidence) -> Diagnosis | None:

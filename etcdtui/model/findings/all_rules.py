@@ -10,6 +10,7 @@ from etcdtui.model.cluster.topology import keeper
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings import (
     backup_copies,
+    bottlenecks,
     host_backups,
     hosts,
     leftover_data,
@@ -29,6 +30,7 @@ from etcdtui.text import clean
 RULES: tuple[Rule, ...] = (
     *quorum.RULES,
     *members.RULES,
+    *bottlenecks.RULES,
     *performance.RULES,
     *traffic.RULES,
     *platform.RULES,

@@ -36,6 +36,7 @@ class Code(StrEnum):
     DISK_SLOW = "disk-slow", 3
     NETWORK_SLOW = "network-slow", 3
     LEADER_CHANGES = "leader-changes", 3
+    CLIENT_LOAD = "client-load", 3
     REQUESTS_SLOW = "requests-slow", 3
     REQUESTS_FAIL = "requests-fail", 3
     PROPOSALS_FAIL = "proposals-fail", 3

@@ -68,6 +68,11 @@ def slow_key(member: Member) -> str:
     return f"slow-{member.hex_id}"
 
 
+def bottleneck_key(member: Member) -> str:
+    """Key of the finding about the cause of a member's slowness."""
+    return f"bottleneck-{member.hex_id}"
+
+
 def failed_members(health: ClusterHealth) -> tuple[MemberHealth, ...]:
     """Voters that do not vote now, except those that were not queried yet."""
     return tuple(

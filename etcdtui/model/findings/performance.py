@@ -13,7 +13,6 @@ from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberStat
 from etcdtui.model.cluster.latency import (
     COMMIT_ADVICE,
     COMMIT_ALERT,
-    DISK_USERS,
     FSYNC_ADVICE,
     FSYNC_ALERT,
 )
@@ -22,7 +21,15 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import Code
-from etcdtui.model.findings.finding import SLOW_DISK, Finding, Rule, Severity, member_key, slow_key
+from etcdtui.model.findings.finding import (
+    SLOW_DISK,
+    Finding,
+    Rule,
+    Severity,
+    bottleneck_key,
+    member_key,
+    slow_key,
+)
 from etcdtui.model.members import DiskMetrics
 from etcdtui.model.write_keys import WriteKey
 
@@ -55,8 +62,8 @@ def slow_reads(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"enter: diagnose {name}. Do not remove it, it votes.",
                 name,
                 member_id=row.member.id,
-                effect_of=(SLOW_DISK,) if flushes and not starved else (),
-                alert=_choose_alert(now) if now and flushes and starved else None,
+                effect_of=(bottleneck_key(row.member), *((SLOW_DISK,) if flushes and not starved else ())),
+                alert=choose_alert(now) if now and flushes and starved else None,
             )
         elif row.well and is_slow(row.endpoint.linearizable) and row.role != "leader":
             leader = health.leader.member.label if health.leader else "the leader"
@@ -69,7 +76,10 @@ def slow_reads(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 "Its local reads are fast.",
                 f"Check {leader} and the network between the members.",
                 name,
-                effect_of=(slow_key(health.leader.member), SLOW_DISK) if health.leader else (),
+                effect_of=(
+                    *(bottleneck_key(one.member) for one in health.members),
+                    *((slow_key(health.leader.member), SLOW_DISK) if health.leader else ()),
+                ),
             )
 
 
@@ -114,18 +124,20 @@ def slow_disks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"{scale.name[0].upper()}{scale.name[1:]} p99 above {scale.advice * 1000:.0f} ms: {where}.",
                 f"{slow} ms. etcd advises less than {scale.advice * 1000:.0f}; the alert is at "
                 f"{scale.alert * 1000:.0f}.",
-                f"Find what else writes on {worst.member.label}: {DISK_USERS}",
+                f"enter: diagnose {worst.member.label}.",
+                member_id=worst.member.id,
+                effect_of=(bottleneck_key(worst.member),),
             )
 
 
-def _choose_alert(metrics: DiskMetrics) -> Alert:
+def choose_alert(metrics: DiskMetrics) -> Alert:
     return Alert.COMMIT if metrics.commit.tail > COMMIT_ALERT >= metrics.fsync.tail else Alert.FSYNC
 
 
 def _alarm(slow: Sequence[tuple[MemberHealth, DiskMetrics]], *, shared: bool) -> Finding:
     """One finding for all these members; `enter` diagnoses the slowest. ``shared``: no disk is fast."""
     row, metrics = max(slow, key=lambda one: max(one[1].fsync.tail, one[1].commit.tail))
-    alert = _choose_alert(metrics)
+    alert = choose_alert(metrics)
     scale = SCALES[alert is Alert.COMMIT]
     name, worst = row.member.label, text.milliseconds(scale.of(metrics))
     disk = has_slow_disk(row, metrics)
@@ -150,7 +162,7 @@ def _alarm(slow: Sequence[tuple[MemberHealth, DiskMetrics]], *, shared: bool) ->
         step,
         name if len(slow) == 1 else "",
         member_id=row.member.id,
-        effect_of=tuple(member_key(one.member) for one, _ in slow) if len(slow) == 1 else (),
+        effect_of=(*((member_key(row.member),) if len(slow) == 1 else ()), bottleneck_key(row.member)),
         cause=Cause.SLOW_DISK if disk else None,
         alert=alert,
     )

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.next_leader import find_quick_heir
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import SLOW_CAUSES
+from etcdtui.model.diagnosis.next_leader import find_quick_heir
 from etcdtui.model.diagnosis.report import get_diagnosis
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding

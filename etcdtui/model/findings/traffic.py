@@ -14,7 +14,15 @@ from etcdtui.model.cluster.slowness import READS_ALERT, WRITES_ALERT, get_metric
 from etcdtui.model.cluster.view import FRESH_METRICS, ClusterView
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import Code
-from etcdtui.model.findings.finding import SLOW_DISK, Finding, Rule, Severity, member_key, slow_key
+from etcdtui.model.findings.finding import (
+    SLOW_DISK,
+    Finding,
+    Rule,
+    Severity,
+    bottleneck_key,
+    member_key,
+    slow_key,
+)
 from etcdtui.model.members import DiskMetrics, Timing
 
 ELECTIONS = "elections"  # key of the finding
@@ -23,7 +31,7 @@ CHANGES_ALERT, CHANGES_WITHIN = 5, 600.0
 PROBES = 6
 FAILED_SHARE, CALLS_PER_SECOND, PROPOSALS_PER_SECOND, FAILURES = 0.1, 2.0, 5.0, 50
 STREAMS = ("Watch", "LeaseKeepAlive")  # one that its client closes may count as failed, as in a rollout
-_CHECK = "Check disk and CPU of each member (enter on it), then the network."
+_CHECK = "enter on a member measures disks, CPUs, the network and the clients."
 
 
 def find_elections(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -79,10 +87,11 @@ def find_slow_peers(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
         f"{row.member.label} to {other.member.label}: a round trip takes {text.milliseconds(worst)} ms.",
         f"Medians: {each}. The limit is {RTT_ALERT * 1000:.0f} ms. The cause is the network, or too little "
         "CPU at either end.",
-        "Check the CPU of both hosts, then the network between them.",
+        f"enter: diagnose {row.member.label}.",
         row.member.label,
+        member_id=row.member.id,
         effect_of=(
-            *(key(one.member) for one in (other, row) for key in (member_key, slow_key)),
+            *(key(one.member) for one in (other, row) for key in (member_key, bottleneck_key, slow_key)),
             ELECTIONS,
         ),
         alert=Alert.PEERS_SLOW,
@@ -106,8 +115,9 @@ def find_slow_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
                 f"{row.member.label}: slow {kind} of clients, p99 {timing.tail:.1f} s.",
                 f"Of {text.grouped(timing.count)} {kind}; the limit is {limit:.0f} s. The cause is a slow "
                 "disk, too little CPU, the network, or large requests.",
-                "Look for “took too long” in its log: l on the member.",
+                f"enter: diagnose {row.member.label}.",
                 row.member.label,
+                member_id=row.member.id,
                 effect_of=_list_causes(health),
                 alert=alert,
             )
@@ -169,7 +179,8 @@ def _list_measured(view: ClusterView, health: ClusterHealth) -> list[tuple[Membe
 
 
 def _list_causes(health: ClusterHealth) -> tuple[str, ...]:
-    return ("quorum", SLOW_DISK, *(slow_key(row.member) for row in health.members), ELECTIONS)
+    members = [key(row.member) for key in (bottleneck_key, slow_key) for row in health.members]
+    return ("quorum", SLOW_DISK, *members, ELECTIONS)
 
 
 RULES: tuple[Rule, ...] = (find_elections, find_slow_peers, find_slow_requests, find_failures)

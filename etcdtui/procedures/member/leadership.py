@@ -11,9 +11,9 @@ from etcdtui.etcd import stderr_causes as causes
 from etcdtui.etcd.commands import ClientAccess, move_leader
 from etcdtui.model.cluster.health import MemberHealth, in_words, judge
 from etcdtui.model.cluster.member_state import LAGGING
-from etcdtui.model.cluster.next_leader import heir
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.next_leader import heir
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Procedure, Step, StepContext

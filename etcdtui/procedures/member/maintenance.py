@@ -15,9 +15,9 @@ from etcdtui.model.advice.maintenance import MaintenanceVerdict, may_take_down, 
 from etcdtui.model.advice.member_return import away, back, unhealthy_others
 from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.cluster.health import MemberHealth, judge
-from etcdtui.model.cluster.next_leader import heir
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
+from etcdtui.model.diagnosis.next_leader import heir
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import (
     Gate,

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from etcdtui.model.cluster.probe import Probe
+from etcdtui.model.cluster.profile import Audit
 from etcdtui.model.diagnosis.report import Advice, Case, Cause, Examination, Layer, Outcome, Sure
 from etcdtui.model.write_keys import WriteKey
-from etcdtui.text import clean
+from etcdtui.text import age, clean, grouped
 from etcdtui.ui.rendering.document_rows import heading
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, fit
 from etcdtui.way_on import WayKind, WayOn
 
+ACCOUNTS = 20
 NAMES = 12  # width of a layer's symbol and name, in cells
 _SIGNS = {
     Outcome.OK: ("✓", Role.GOOD),
@@ -28,6 +30,7 @@ _ROLES = {
 _STATES = {
     Cause.NOTHING: ("●", Role.GOOD),
     Cause.ASKING: ("…", Role.MUTED),
+    Cause.WAITS: ("▲", Role.WARN),
     Cause.STARTING: ("…", Role.WARN),
     **dict.fromkeys((Cause.EXPIRES, Cause.CLOCK_ALONE, Cause.DISK_FILLS), ("▲", Role.WARN)),  # not yet
 }
@@ -79,6 +82,19 @@ def log_lines(probe: Probe | None, pod: str) -> list[Paragraph]:
         Paragraph((("The log could not be read on the member's host. With oc:", Role.PLAIN),)),
         Paragraph((("$ ", Role.MUTED), (by_hand, Role.STRONG)), 2),
     ]
+
+
+def list_accounts(audit: Audit | None, now: float) -> list[Paragraph]:
+    """The lists and writes that took the API servers the most time."""
+    if audit is None:
+        return [Paragraph((("Reading the audit logs…", Role.MUTED),))]
+    title = f"Lists and writes in {age(audit.span)} of the audit logs, read {age(now - audit.at)} ago"
+    out = [Paragraph(((title if audit.requests else "The audit logs show no requests", Role.STRONG),))]
+    out += [Paragraph((("? ", Role.WARN), (clean(why, 300), Role.PLAIN)), 2) for why in audit.unread]
+    for one in audit.requests[:ACCOUNTS]:
+        share = f"{grouped(one.count):>6} × {one.verb} {one.resource}, {one.seconds:.1f} s in all"
+        out += [Paragraph(((share, Role.PLAIN),), 9), Paragraph(((f"{'':9}{one.account}", Role.KEY),), 9)]
+    return out
 
 
 def _layers(layers: tuple[Layer, ...]) -> list[Paragraph]:

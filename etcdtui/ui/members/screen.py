@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from enum import Enum
 from typing import ClassVar
@@ -21,7 +22,7 @@ from etcdtui.ui.background import CallEnded, in_background
 from etcdtui.ui.documents.document import Document, DocumentScreen
 from etcdtui.ui.finding_text import name_alert
 from etcdtui.ui.members.details import member_document
-from etcdtui.ui.members.diagnosis_text import examined, log_lines
+from etcdtui.ui.members.diagnosis_text import examined, list_accounts, log_lines
 from etcdtui.ui.messages import ReplaceWanted
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.screen_state import ScreenState
@@ -38,6 +39,7 @@ class Part(Enum):
     DIAGNOSIS = "diagnosis"
     LOG = "log"
     DETAILS = "details"
+    ACCOUNTS = "accounts"
 
 
 class MemberScreen(DocumentScreen, inherit_bindings=False):
@@ -103,6 +105,16 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         """Show a part; the same key returns to the diagnosis."""
         self.turn_to(Part.DIAGNOSIS if self.part is Part(part) else Part(part))
 
+    def action_audit(self) -> None:
+        """The audit logs are large, and read only for this key."""
+        self.action_show(Part.ACCOUNTS.value)
+        if self.part is Part.ACCOUNTS:
+            self._ask(self.app.cluster.read_audit)
+
+    def _ask(self, question: Callable[[], None]) -> None:
+        """Its answer arrives in the view."""
+        in_background(self.app, question, lambda _: None, self._failed, name="profile")
+
     def turn_to(self, part: Part) -> None:
         self.part = part
         self._show()
@@ -166,6 +178,9 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
 
     def _answered(self, probe: Probe) -> None:
         self._probe, self._part, self._ended = probe, None, self.app.clock()
+        row = self._state.health.member(self.member_id)
+        if row is not None and row.well:
+            self._ask(self.app.cluster.profile)  # it may be slow below the limits at which a probe takes one
         self._show()
 
     def _failed(self, error: EtcdTuiError) -> None:
@@ -187,6 +202,8 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
                 row = state.health.member(self.member_id)
                 pod = row.pod.name if row is not None and row.pod is not None else f"etcd-{seen.name}"
                 paragraphs = log_lines(self._probe, pod)
+            case Part.ACCOUNTS:
+                paragraphs = list_accounts(state.view.audit, state.view.now)
             case Part.DETAILS if known is not None:
                 paragraphs = list(known.paragraphs)
             case _:

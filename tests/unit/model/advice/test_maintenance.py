@@ -26,10 +26,10 @@ from etcdtui.model.backups.verification import Check, Outcome
 from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.latency import LatencySeries
 from etcdtui.model.cluster.lock import Lock
-from etcdtui.model.cluster.next_leader import heir
 from etcdtui.model.cluster.platform import ApiFacts, NodeFacts, NodeUpdate, OperatorFacts, PodFacts, PoolFacts
 from etcdtui.model.cluster.topology import tolerance
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
+from etcdtui.model.diagnosis.next_leader import heir
 from etcdtui.model.findings.all_rules import find
 from etcdtui.model.members import MemberList
 from etcdtui.model.problems import Fault, Problem

@@ -6,6 +6,8 @@ from etcdtui.model.cluster.health import MemberHealth, MemberState, judge
 from etcdtui.model.cluster.member_state import LAGGING
 from etcdtui.model.cluster.slowness import get_metrics, has_slow_flushes, is_starved
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
+from etcdtui.model.diagnosis.causes import SLOW_CAUSES
 
 
 def heir(view: ClusterView, member_id: int) -> MemberHealth | None:
@@ -34,4 +36,6 @@ def find_quick_heir(view: ClusterView, row: MemberHealth) -> MemberHealth | None
 def _is_slow(view: ClusterView, row: MemberHealth) -> bool:
     metrics = get_metrics(view, row)
     flushes = metrics is not None and has_slow_flushes(metrics)
-    return row.state is MemberState.SLOW or flushes or is_starved(row)
+    own = find_bottlenecks(view).get(row.member.id)
+    blamed = own is not None and own.cause in SLOW_CAUSES
+    return row.state is MemberState.SLOW or flushes or blamed or is_starved(row)

@@ -1,0 +1,110 @@
+"""``etcdtui diagnose``: what is wrong with each member and why, also where it runs but is slow."""
+
+from __future__ import annotations
+
+import argparse
+import json
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any
+
+from etcdtui.cli.cluster import cluster_config, cluster_of
+from etcdtui.cli.options import UNKNOWN, Commands, Shared
+from etcdtui.cli.session import GOOD, LONGEST, SETTLE, SHORT, await_sources, list_members, member_called
+from etcdtui.terminal_output import fitted
+from etcdtui.text import clean, listed
+
+if TYPE_CHECKING:
+    from etcdtui.model.cluster.view import ClusterView
+    from etcdtui.model.diagnosis.report import Examination
+
+BRIEF = 3.0  # seconds
+
+
+def register(commands: Commands, shared: Shared) -> None:
+    """``etcdtui diagnose``."""
+    command = commands.add_parser(
+        "diagnose",
+        parents=[shared.where, shared.json],
+        codes="0 nothing is wrong, 1 something is, 3 cannot tell",
+    )
+    command.add_argument("node", metavar="NODE", nargs="?", help="by default every member")
+    command.add_argument("--audit", action="store_true", help="name the account behind large requests")
+    command.set_defaults(run=_run, could_not=UNKNOWN)
+
+
+def _run(options: argparse.Namespace) -> int:
+    from etcdtui.model.cluster.probe import Probe
+    from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
+    from etcdtui.model.diagnosis.report import Cause, examine
+    from etcdtui.monitoring.diagnoses import diagnose_members
+
+    cluster = cluster_of(cluster_config(options))
+    cluster.start()
+    try:
+        await_sources(cluster, SETTLE, LONGEST)
+        view = cluster.view()
+        members = [member_called(view, options.node)] if options.node else list_members(view)
+        cluster.profile()  # first: the processes of the other questions would stand in it as load
+        if options.audit:
+            cluster.read_audit()
+        # A slow cluster answers the probes late, and the profile has explained that.
+        patience = BRIEF if find_bottlenecks(cluster.view()) else LONGEST
+        view = diagnose_members(cluster, patience, also=[member.id for member in members])
+    finally:
+        cluster.close()
+    unprobed = Probe(began=view.profile.at if view.profile else view.now, took=0.0)
+    found = [examine(view, one.id, view.probes.get(one.id) or unprobed) for one in members]
+    found.sort(key=lambda one: (not one.ails, one.cause is Cause.WAITS, one.name))
+    if options.json:
+        print(
+            json.dumps({"cluster": view.name, "diagnoses": [_encode(view, one) for one in found]}, indent=2)
+        )
+    else:
+        for line in (line for one in found for line in _describe(view, one)):
+            print(fitted(clean(line, 1000)))
+    if any(one.ails and one.cause not in (Cause.ASKING, Cause.UNASKED) for one in found):
+        return SHORT
+    return UNKNOWN if any(one.ails for one in found) else GOOD
+
+
+def _word_step(view: ClusterView, seen: Examination) -> str:
+    from etcdtui.model.advice.next_step import advise_member
+    from etcdtui.model.cluster.health import judge
+    from etcdtui.model.diagnosis.causes import BY_CLIENTS
+    from etcdtui.way_on import WayKind
+
+    health = judge(view)
+    row = health.member(seen.member_id)
+    if row is None or not seen.ails:
+        return ""
+    if seen.cause in BY_CLIENTS and view.audit is None:
+        return "Name the account from the audit log: etcdtui diagnose --audit"
+    way = advise_member(view, health, row)
+    if way.kind is WayKind.REPAIR and (first := health.member(way.member_id or 0)) is row:
+        return f"{seen.step}. The plan: etcdtui fix {first.member.name} --dry-run"
+    return way.sentence
+
+
+def _encode(view: ClusterView, seen: Examination) -> dict[str, Any]:
+    return {
+        "member": seen.name,
+        "id": format(seen.member_id, "x"),
+        "cause": seen.cause,
+        "certainty": seen.sure,
+        "summary": seen.trouble,
+        "evidence": seen.because,
+        "culprits": [{"kind": one.kind, "name": one.name} for one in seen.culprits],
+        "rivals": seen.rivals,
+        "next_step": _word_step(view, seen),
+    }
+
+
+def _describe(view: ClusterView, seen: Examination) -> Iterator[str]:
+    if not seen.ails:
+        yield f"● {seen.trouble}"
+        return
+    yield f"✗ {seen.trouble} ({seen.sure})"
+    yield f"  → {_word_step(view, seen)}"
+    yield from (f"    {why}" for why in seen.because)
+    if seen.rivals:
+        yield f"    not ruled out: {listed([cause.words for cause in seen.rivals])}"

@@ -1,0 +1,260 @@
+"""Why members are slow, by the profile in a view: the cause, its culprit, and who only waits. Pure.
+
+Each rule needs harm and a measure that its rivals do not share. The order matters where one cause makes
+another's signs: clients, a lack of memory and a defragmentation all keep disk and CPU busy.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
+
+from etcdtui.model.cluster.latency import RTT_ADVICE
+from etcdtui.model.cluster.member_state import DENYING, MemberHealth, member_rows
+from etcdtui.model.cluster.profile import FRESH_PROFILE, HostLoad, MemberProfile, ProcessLoad, Profile
+from etcdtui.model.cluster.slowness import MILD_FLUSH, get_metrics, is_starved, time_quorum
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis import client_rules
+from etcdtui.model.diagnosis.causes import DIAGNOSE_AGAIN, Cause, Culprit, CulpritKind, Diagnosis, Sure
+from etcdtui.model.members import Timing
+from etcdtui.text import listed, milliseconds, size
+
+LATE = 0.01  # seconds, mean, for an answer that takes a tenth of a ms of CPU
+WAITING, THROTTLED, STOLEN = 0.25, 0.5, 0.1  # seconds a second; shares
+FAULTS, MEMORY_LEFT = 20.0, 0.1  # pages a second; share
+STALL = 0.5  # seconds
+COMPACTING = 0.3  # share of the time
+HOG, WRITER = 0.25, 512 << 10  # cores; bytes a second
+
+
+@dataclass(frozen=True, slots=True)
+class _Member:
+    view: ClusterView
+    row: MemberHealth
+    seen: MemberProfile
+
+    @property
+    def name(self) -> str:
+        return self.row.member.label
+
+    @property
+    def host(self) -> HostLoad:
+        return self.seen.host or HostLoad()
+
+    @property
+    def late(self) -> bool:
+        return (self.seen.lateness or 0.0) >= LATE or is_starved(self.row) or not self.row.current
+
+    @property
+    def flushes(self) -> Timing:
+        """Those of the profile, or of the last half minute if it saw none."""
+        if self.seen.metrics is not None and self.seen.metrics.fsync.count:
+            return self.seen.metrics.fsync
+        earlier = get_metrics(self.view, self.row)
+        return earlier.fsync if earlier else Timing()
+
+    @property
+    def flushes_slowly(self) -> bool:
+        """One or two flushes decide only if they stall."""
+        return self.flushes.mean >= (MILD_FLUSH if self.flushes.count >= 3 else STALL)
+
+    def find_top(self, measure: Callable[[ProcessLoad], float], least: float) -> ProcessLoad | None:
+        """The process that has the most of it. Another etcd is a fellow sufferer, as in a lab."""
+        others = [one for one in self.host.others if one.name != "etcd" and measure(one) >= least]
+        return max(others, key=measure, default=None)
+
+
+def find_bottlenecks(view: ClusterView) -> Mapping[int, Diagnosis]:
+    """A diagnosis for each member that is slow or causes it, by ID. Empty without a recent profile."""
+    profile = view.profile
+    if profile is None or view.now - profile.at > FRESH_PROFILE:
+        return {}
+    rows = {row.member.id: row for row in member_rows(view)}
+    members = [_Member(view, rows[one.member_id], one) for one in profile.members if one.member_id in rows]
+    found = dict(client_rules.blame_clients(view, profile, rows))
+    for member in members:
+        own = next((one for rule in _RULES if (one := rule(member))), None)
+        own = own or _blame_link(member, profile, rows) or _list_rivals(member)
+        client = found.get(member.row.member.id)
+        if client is not None and own is not None:
+            found[member.row.member.id] = replace(client, because=(*client.because, f"also: {own.what}"))
+        elif own is not None:
+            found[member.row.member.id] = own
+    return _mark_victims(found, rows)
+
+
+def _mark_victims(found: Mapping[int, Diagnosis], rows: Mapping[int, MemberHealth]) -> dict[int, Diagnosis]:
+    """Every member stores what clients write, and every read through the quorum waits for the leader."""
+    marked = dict(found)
+    writer = next((one for one in found if found[one].cause is Cause.WRITE_LOAD), None)
+    leader = next((one for one in found if rows[one].role == "leader"), None)
+    for member_id, row in rows.items():
+        own = found.get(member_id)
+        if writer is not None and own is not None and own.cause in _STRAINED and not _has_neighbour(own):
+            what = f"{row.member.label} is slowed by the writes that reach {rows[writer].member.label}"
+            marked[member_id] = _wait_for(rows[writer], what, (own.what, *own.because))
+        elif own is None and leader is not None and (row.state in DENYING or time_quorum(row) > RTT_ADVICE):
+            what = f"{row.member.label} waits for the slow leader {rows[leader].member.label}"
+            marked[member_id] = _wait_for(rows[leader], what, (found[leader].what,))
+    return marked
+
+
+def _has_neighbour(found: Diagnosis) -> bool:
+    return any(one.kind is CulpritKind.PROCESS for one in found.culprits)
+
+
+def _wait_for(other: MemberHealth, what: str, because: tuple[str, ...]) -> Diagnosis:
+    name = other.member.label
+    step = f"Diagnose {name}. Change nothing on this member"
+    return Diagnosis(Cause.WAITS, what, because, step=step, culprits=(Culprit(CulpritKind.MEMBER, name),))
+
+
+def _blame_maintenance(m: _Member) -> Diagnosis | None:
+    traffic = m.seen.metrics.traffic if m.seen.metrics else None
+    if traffic is not None and traffic.defragmenting:
+        because = ("its metrics say so",)
+        return Diagnosis(
+            Cause.DEFRAGMENTING, f"etcd on {m.name} is being defragmented", because, Sure.CERTAIN
+        )
+    # Each batch of a compaction is flushed: a slow disk or CPU makes it long, too.
+    if traffic is not None and traffic.compacting >= COMPACTING and not (m.flushes_slowly or m.late):
+        because = (f"the compaction locks its database {min(1, traffic.compacting):.0%} of the time",)
+        return Diagnosis(Cause.COMPACTING, f"etcd on {m.name} compacts much history", because)
+    return None
+
+
+def _blame_memory(m: _Member) -> Diagnosis | None:
+    etcd = m.host.etcd
+    if etcd is None or etcd.faults < FAULTS or m.host.memory_free > MEMORY_LEFT:
+        return None
+    because = (
+        f"etcd reads {etcd.faults:.0f} pages a second back from disk",
+        f"{m.host.memory_free:.0%} of the memory is available",
+    )
+    what = f"host of {m.name} is short of memory"
+    found = Diagnosis(Cause.SHORT_OF_MEMORY, what, because, Sure.CERTAIN)
+    top = m.find_top(lambda one: one.memory, 1)
+    return _accuse(found, top, f"{what}: {top.name} takes {size(top.memory)}") if top else found
+
+
+def _blame_cpu(m: _Member) -> Diagnosis | None:
+    etcd, what = m.host.etcd, f"{m.name} is short of CPU"
+    if not m.late:
+        return None
+    late = (
+        ()
+        if m.seen.lateness is None
+        else (f"an answer that needs no disk takes {milliseconds(m.seen.lateness)} ms",)
+    )
+    if etcd is not None and etcd.throttled >= THROTTLED:
+        because = (f"its control group reaches its CPU limit in {etcd.throttled:.0%} of the periods", *late)
+        found = Diagnosis(Cause.SHORT_OF_CPU, what, because, Sure.CERTAIN)
+        return replace(found, what=f"{what}: it has a CPU limit", step="Remove the CPU limit of etcd")
+    if m.host.steal >= STOLEN:
+        what, step = (
+            f"{what}: the hypervisor takes {m.host.steal:.0%}",
+            "Reserve CPU for this virtual machine",
+        )
+        return Diagnosis(Cause.SHORT_OF_CPU, what, (f"steal time {m.host.steal:.0%}", *late), step=step)
+    if etcd is not None and etcd.waiting >= max(WAITING, etcd.running):
+        waits = (
+            f"each second, etcd's threads wait {etcd.waiting:.2f} s for a CPU and run {etcd.running:.2f} s"
+        )
+        found = Diagnosis(Cause.SHORT_OF_CPU, what, (waits, *late, f"the host is {m.host.idle:.0%} idle"))
+        top = m.find_top(lambda one: one.cpu, HOG)
+        return _accuse(found, top, f"{what}: {top.name} uses {top.cpu:.1f} cores") if top else found
+    return None
+
+
+def _blame_disk(m: _Member) -> Diagnosis | None:
+    flushes, device, lateness = m.flushes, m.host.device, m.seen.lateness
+    if lateness is None or not m.flushes_slowly:
+        return None
+    # A process that is late by itself counts that time as its disk's. The kernel's own times do not.
+    confirmed = device is not None and device.write_time >= MILD_FLUSH / 2 and device.busy >= 0.5
+    if not confirmed and (flushes.mean < 4 * lateness or is_starved(m.row)):
+        return None
+    because = [
+        f"{flushes.count} flushes took {milliseconds(flushes.mean)} ms each, an answer without the disk "
+        f"{milliseconds(lateness)} ms"
+    ]
+    what = f"slow disk on {m.name}: fsync takes {milliseconds(flushes.mean)} ms"
+    if device is None:
+        return Diagnosis(Cause.SLOW_DISK, what, tuple(because))
+    because.append(
+        f"{device.name} writes {size(device.written)}/s, {milliseconds(device.write_time)} ms a write, "
+        f"and is {device.busy:.0%} busy"
+    )
+    sure = Sure.CERTAIN if confirmed else Sure.LIKELY
+    found = Diagnosis(
+        Cause.SLOW_DISK, what, tuple(because), sure, culprits=(Culprit(CulpritKind.DEVICE, device.name),)
+    )
+    if m.host.etcd is None:
+        return replace(found, step=f"Find what else writes to {device.name}: diagnose it over SSH")
+    # The kernel counts a process's writes to all devices together. Its journal doubles etcd's own.
+    foreign = device.written - 3 * m.host.etcd.written
+    top = m.find_top(lambda one: one.written, max(WRITER, foreign / 4)) if foreign >= WRITER else None
+    if top is not None:
+        return _accuse(found, top, f"slow disk on {m.name}: {top.name} writes {size(top.written)}/s")
+    quiet = "; little else writes to it" if foreign < WRITER else ""
+    return replace(found, step=f"Check the storage behind {device.name}{quiet}")
+
+
+def _list_rivals(m: _Member) -> Diagnosis | None:
+    if not m.flushes_slowly:
+        return None
+    what = f"{m.name} flushes slowly: its disk, or too little CPU"
+    unseen = (m.seen.problem.message.rstrip("."),) if m.seen.problem else ()
+    because = (f"{m.flushes.count} flushes took {milliseconds(m.flushes.mean)} ms each", *unseen)
+    return Diagnosis(
+        Cause.SLOW, what, because, Sure.UNSURE, DIAGNOSE_AGAIN, rivals=(Cause.SLOW_DISK, Cause.SHORT_OF_CPU)
+    )
+
+
+def _accuse(found: Diagnosis, process: ProcessLoad, what: str) -> Diagnosis:
+    return replace(
+        found,
+        what=what,
+        step=f"Stop or limit {process.label}",
+        culprits=(*found.culprits, Culprit(CulpritKind.PROCESS, process.label)),
+    )
+
+
+def _blame_link(m: _Member, profile: Profile, rows: Mapping[int, MemberHealth]) -> Diagnosis | None:
+    """Where one member is an end of every slow link, the others are not to blame."""
+    slow = [
+        one for one in profile.links if one.seconds > RTT_ADVICE and {one.source, one.target} <= rows.keys()
+    ]
+    pairs, me = {frozenset((one.source, one.target)) for one in slow}, m.row.member.id
+    common = frozenset.intersection(*pairs) if pairs else frozenset()
+    mine = [one for one in slow if me in (one.source, one.target)]
+    if not mine or (common and me not in common):
+        return None
+    names = sorted({rows[end].member.label for one in mine for end in (one.source, one.target) if end != me})
+    worst = max(one.seconds for one in mine)
+    because = tuple(
+        f"the quickest round trip from {rows[one.source].member.label} to {rows[one.target].member.label} "
+        f"takes {milliseconds(one.seconds)} ms"
+        for one in mine
+    )
+    # An end that is late itself may be all that there is to it.
+    ends = [profile.member(end) for one in mine for end in (one.source, one.target)]
+    prompt = all(end is not None and end.lateness is not None and end.lateness < worst / 2 for end in ends)
+    return Diagnosis(
+        Cause.SLOW_NETWORK,
+        f"slow network between {m.name} and {listed(names)}: {milliseconds(worst)} ms",
+        (*because, *(("both ends answer at once on their own hosts",) if prompt else ())),
+        Sure.CERTAIN if prompt else Sure.UNSURE,
+        f"Check the network {f'of {m.name}' if len(names) > 1 else 'between the two hosts'}",
+        culprits=tuple(Culprit(CulpritKind.MEMBER, name) for name in names),
+        rivals=() if prompt else (Cause.SHORT_OF_CPU,),
+    )
+
+
+_STRAINED = (Cause.SLOW_DISK, Cause.SHORT_OF_CPU, Cause.COMPACTING, Cause.SLOW)
+_RULES: tuple[Callable[[_Member], Diagnosis | None], ...] = (
+    _blame_memory,
+    _blame_maintenance,
+    _blame_disk,
+    _blame_cpu,
+)

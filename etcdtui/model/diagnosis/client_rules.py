@@ -1,0 +1,101 @@
+"""Clients that overload etcd by large reads or many writes: which resource, and which account. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from etcdtui.model.cluster.member_state import MemberHealth
+from etcdtui.model.cluster.profile import Audit, MemberProfile, Profile, Resource
+from etcdtui.model.cluster.slowness import LARGE_WRITES, LOOP, reads_much
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import Cause, Culprit, CulpritKind, Diagnosis, Sure
+from etcdtui.text import age, counted, grouped, size
+
+FLOOD = 100.0  # writes a second of one kind in one namespace
+FRESH_AUDIT = 600.0  # seconds
+_WRITES = ("create", "update", "patch", "apply", "delete")
+
+
+def blame_clients(
+    view: ClusterView, profile: Profile, rows: Mapping[int, MemberHealth]
+) -> Iterator[tuple[int, Diagnosis]]:
+    """Reads at each member that answers them; writes at the one that receives the most."""
+    audit = view.audit if view.audit is not None and view.now - view.audit.at <= FRESH_AUDIT else None
+    known = [one for one in profile.members if one.member_id in rows]
+    writer = max(known, key=lambda one: one.metrics.traffic.received if one.metrics else 0.0, default=None)
+    writes = _blame_writes(writer, profile, audit) if writer else None
+    for seen in known:
+        found = writes if seen is writer else None
+        if found := _blame_reads(seen, rows[seen.member_id].member.label, profile, audit, found) or found:
+            yield seen.member_id, found
+
+
+def _blame_reads(
+    seen: MemberProfile, name: str, profile: Profile, audit: Audit | None, writes: Diagnosis | None
+) -> Diagnosis | None:
+    if seen.metrics is None or not reads_much(seen.metrics):
+        return None
+    # Each API server watches every write, and gets the former value too.
+    written = sum(one.metrics.traffic.received for one in profile.members if one.metrics)
+    if seen.metrics.traffic.sent < 2 * len(profile.members) * written:
+        return None
+    rate = f"{size(seen.metrics.traffic.sent)}/s"
+    because = (f"it sends {rate} to its clients", *((f"also: {writes.what}",) if writes else ()))
+    top = next((one for one in seen.ranges if one.size >= 1 << 20), None)
+    if top is None:
+        found = Diagnosis(Cause.LARGE_READS, f"clients read {rate} from {name}", because)
+        return _name_account(found, audit, ("list",), None)
+    logged = (
+        f"its log: {counted(top.count, 'slow read')} of {top.resource}, up to {grouped(top.objects)} objects"
+    )
+    what = f"a client lists {top.resource} on {name} again and again, {size(top.size)} each"
+    found = Diagnosis(Cause.LARGE_READS, what, (because[0], logged, *because[1:]), Sure.CERTAIN)
+    return _name_account(found, audit, ("list",), top.resource)
+
+
+def _blame_writes(seen: MemberProfile, profile: Profile, audit: Audit | None) -> Diagnosis | None:
+    sample = profile.writes
+    if sample is None or seen.metrics is None or sample.count < LOOP:
+        return None
+    each = seen.metrics.traffic.writes / sample.count  # writes a second for each one in the sample
+    writes, rate = sample.resource_writes * each, sample.resource_bytes * each
+    loops = sample.key_writes >= 3 and sample.key_writes * each >= LOOP / 4 and writes >= LOOP
+    if not (loops or writes >= FLOOD or rate >= LARGE_WRITES):
+        return None
+    what = f"a client writes {sample.resource} {writes:.0f} times a second, {size(rate)}/s"
+    because = (
+        f"{sample.resource_writes} of {sample.count} writes in a row",
+        *((f"{sample.key} is rewritten {sample.key_writes * each:.0f} times a second",) if loops else ()),
+    )
+    found = Diagnosis(Cause.WRITE_LOAD, what, because, Sure.CERTAIN if loops else Sure.LIKELY)
+    return _name_account(found, audit, _WRITES, sample.resource)
+
+
+def _name_account(
+    found: Diagnosis, audit: Audit | None, verbs: tuple[str, ...], resource: Resource | None
+) -> Diagnosis:
+    """The account whose requests of this kind took the most time, if they are most of that kind's."""
+    if resource is not None:
+        found = replace(found, culprits=(Culprit(CulpritKind.RESOURCE, str(resource)),))
+    if audit is None:
+        return found
+    like = [
+        one for one in audit.requests if one.verb in verbs and (not resource or resource.covers(one.resource))
+    ]
+    if not like or like[0].count < 3 or like[0].seconds < sum(one.seconds for one in like) / 2:
+        why = (
+            audit.unread[0].rstrip(".")
+            if audit.unread and not like
+            else "no account stands out in the audit logs"
+        )
+        step = "Find the client: it may use etcd directly, or OpenShift's own API server"
+        return replace(found, because=(*found.because, why), step=step)
+    top = like[0]
+    seen = f"audit logs: {top.verb} {top.resource}, {grouped(top.count)} times in {age(audit.span)}"
+    return replace(
+        found,
+        because=(seen, *found.because),
+        step=f"Scale down or repair the client that runs as {top.account}",
+        culprits=(*found.culprits, Culprit(CulpritKind.ACCOUNT, top.account)),
+    )

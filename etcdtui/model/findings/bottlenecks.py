@@ -1,0 +1,63 @@
+"""Findings for the causes of slowness that a profile has shown. Those for symptoms merge into them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
+from etcdtui.model.cluster.slowness import get_metrics, has_slow_flushes
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
+from etcdtui.model.diagnosis.causes import BY_CLIENTS, TREATMENTS, Cause, Diagnosis, Sure, capitalize
+from etcdtui.model.findings.alerts import Alert
+from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.finding import Finding, Rule, Severity, bottleneck_key, member_key
+from etcdtui.model.findings.performance import choose_alert
+
+_CODES = {
+    Cause.SLOW_DISK: Code.DISK_SLOW,
+    Cause.SLOW_NETWORK: Code.NETWORK_SLOW,
+    **dict.fromkeys(BY_CLIENTS, Code.CLIENT_LOAD),
+}
+
+
+def report_bottlenecks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """Advice, until a symptom beyond the limits of the alerts raises it to a warning."""
+    found = find_bottlenecks(view)
+    rows = [
+        row
+        for row in health.members
+        if row.member.id in found and found[row.member.id].sure is not Sure.UNSURE
+    ]
+    for row in rows:
+        seen, name = found[row.member.id], row.member.label
+        blamed = {one.name for one in seen.culprits}
+        # A victim yields to its culprit, and of a slow link's two ends the second to the first.
+        earlier = rows if seen.cause is Cause.WAITS else rows[: rows.index(row)]
+        causes = [bottleneck_key(one.member) for one in earlier if one.member.label in blamed]
+        step = seen.step or TREATMENTS[seen.cause].step
+        if seen.cause in BY_CLIENTS and not seen.step:
+            step = f"enter: diagnose {name}, then a names the account"
+        yield Finding(
+            _CODES.get(seen.cause, Code.MEMBER_SLOW),
+            bottleneck_key(row.member),
+            Severity.ADVICE,
+            f"{capitalize(seen.what, name)}.",
+            f"Seen: {'; '.join(seen.because)}.",
+            f"{step}.",
+            name,
+            member_id=row.member.id,
+            effect_of=(member_key(row.member), *causes),
+            cause=seen.cause,
+            alert=_choose_alert(view, row, seen),
+        )
+
+
+def _choose_alert(view: ClusterView, row: MemberHealth, seen: Diagnosis) -> Alert | None:
+    metrics = get_metrics(view, row)
+    if seen.cause is Cause.SLOW_NETWORK:
+        return Alert.PEERS_SLOW
+    return choose_alert(metrics) if metrics is not None and has_slow_flushes(metrics) else None
+
+
+RULES: tuple[Rule, ...] = (report_bottlenecks,)

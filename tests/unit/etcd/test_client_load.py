@@ -1,0 +1,62 @@
+"""Large reads in etcd's log, and writes in a watch."""
+
+import base64
+import itertools
+import json
+
+import pytest
+
+from etcdtui.errors import UnexpectedOutput
+from etcdtui.etcd.client_load import SAMPLE_WRITES, parse_slow_ranges, sample_writes
+from etcdtui.etcd.log_signatures import parse_time
+from etcdtui.model.cluster.profile import Resource, SlowRange
+
+
+def log_range(second, prefix, objects, size):
+    entry = {
+        "ts": f"2026-09-21T02:00:{second:02}.000Z",
+        "msg": "apply request took too long",
+        "prefix": "read-only range ",
+        "request": f'key:"{prefix}" range_end:"{prefix[:-1]}0" ',
+        "response": f"range_response_count:{objects} size:{size}",
+    }
+    return json.dumps(entry, separators=(",", ":"))
+
+
+def encode_event(key, size):
+    kv = {"key": base64.b64encode(key.encode()).decode(), "value": base64.b64encode(b"x" * size).decode()}
+    return json.dumps({"result": {"events": [{"kv": kv}]}}).encode() + b"\n"
+
+
+def test_slow_ranges_of_the_last_seconds_are_ranked_by_bytes():
+    lines = [
+        log_range(1, "/kubernetes.io/events/", 9, 10**9),
+        log_range(50, "/kubernetes.io/pods/shop/", 3, 900),
+        log_range(51, "/kubernetes.io/secrets/", 4000, 60_000_000),
+        log_range(52, "/kubernetes.io/secrets/", 500, 7_000_000),
+        "read-only range nonsense",
+    ]
+    assert parse_slow_ranges(lines, parse_time("2026-09-21T02:00:55Z")) == (
+        SlowRange(Resource("secrets"), 2, 4000, 60_000_000),
+        SlowRange(Resource("pods", "shop"), 1, 3, 900),
+    )
+
+
+def test_sample_of_an_endless_watch_ends_and_names_the_largest_resource():
+    turn = encode_event("/kubernetes.io/configmaps/shop/prices", 3000)
+    turn += encode_event("/kubernetes.io/leases/kube-node-lease/a", 300) * 2
+    sample = sample_writes(itertools.cycle((turn[:100], turn[100:])))
+    assert (sample.count, sample.resource) == (SAMPLE_WRITES, Resource("configmaps", "shop"))
+    assert (sample.key, sample.key_writes) == ("configmaps shop/prices", SAMPLE_WRITES // 3)
+
+
+def test_watch_without_events_gives_no_sample():
+    assert sample_writes([b'{"result":{"created":true}}\n']) is None
+
+
+@pytest.mark.parametrize(
+    "line", [b"<html>\n", b'{"result":5}\n', b'{"result":{"events":[{"kv":{"key":7}}]}}\n']
+)
+def test_watch_with_nonsense_is_unexpected_output(line):
+    with pytest.raises(UnexpectedOutput):
+        sample_writes([line])

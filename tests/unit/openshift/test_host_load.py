@@ -1,0 +1,127 @@
+"""The scripts of a profile, run on this machine, and what is read from their output."""
+
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from hypothesis import given, strategies
+
+from etcdtui.errors import UnexpectedOutput
+from etcdtui.model.cluster.profile import Resource
+from etcdtui.openshift.host import audit_log
+from etcdtui.openshift.host.host_load import build_load_script, parse_load
+from etcdtui.openshift.paths import Layout
+
+COUNTERS = """etcdtui load
+uptime 100.00
+cpu  1000 0 500 8000 100 0 0 0 0 0
+disk  252 4 vda4 10 0 80 5 1000 0 20000 3000 0 1000 3000
+sched 1000000000 500000000
+nr_periods 100
+nr_throttled 0
+uptime 102.00
+cpu  1100 0 550 8100 150 0 0 100 0 0
+disk  252 4 vda4 10 0 80 5 1100 0 24096 7000 2 2900 7000
+sched 1200000000 3500000000
+nr_periods 120
+nr_throttled 15
+etcd 40 20 8192 1000 60 etcd
+units 100 4096
+MemTotal:       16000000 kB
+MemAvailable:     800000 kB
+process 40 20 8192 1000 60 etcd
+process 7 300 4194304 256 0 a b) \x1b[31m
+pod 7 build-1_ci_builder-abc.log
+unit 7 crio.service
+end
+"""
+
+
+def test_counters_become_rates_and_shares():
+    load, _ = parse_load(COUNTERS.encode(), "m1")
+    assert (load.idle, load.steal, load.memory_free) == (0.375, 0.25, 0.05)
+    assert (load.device.name, load.device.written, load.device.write_time) == ("vda4", 1 << 20, 0.04)
+    assert load.device.busy == 0.95
+    assert (load.etcd.running, load.etcd.waiting, load.etcd.throttled, load.etcd.faults) == (
+        0.1,
+        1.5,
+        0.75,
+        30,
+    )
+    (other,) = load.others
+    assert (other.owner, other.cpu, other.written, other.memory) == ("pod ci/build-1", 1.5, 2 << 20, 1 << 20)
+    assert other.name.startswith("a b) ") and "\x1b" not in other.name
+
+
+@given(
+    strategies.integers(0, len(COUNTERS)),
+    strategies.sampled_from(["", "nan", "-5", "1e999", "\n", "\x00"]),
+    strategies.integers(0, 40),
+)
+def test_damaged_output_is_read_or_refused(at, noise, cut):
+    try:
+        load, _ = parse_load((COUNTERS[:at] + noise + COUNTERS[at + cut :]).encode(), "m1")
+    except UnexpectedOutput:
+        return
+    assert 0 <= load.steal <= 1
+
+
+@pytest.mark.skipif(not Path("/proc/self/schedstat").exists(), reason="this system has no such /proc")
+def test_script_reads_the_counters_of_a_real_process(tmp_path):
+    with subprocess.Popen([sys.executable, "-c", "while True: pass"]) as busy:
+        try:
+            crictl = tmp_path / "crictl"
+            crictl.write_text(
+                f"""#!/bin/sh\ncase $1 in ps) echo abcdef;; inspect) echo '    "pid": {busy.pid},';; esac"""
+            )
+            crictl.chmod(0o700)
+            path = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+            argv = build_load_script(Layout(str(tmp_path), sudo=()), 0.5, 60)
+            done = subprocess.run(argv, env=path, capture_output=True, check=True)
+        finally:
+            busy.kill()
+    load, _ = parse_load(done.stdout, "here")
+    assert load.etcd.running + load.etcd.waiting > 0
+    assert load.others and busy.pid not in {one.pid for one in load.others}
+
+
+def write_event(verb, account, second, **more):
+    event = {
+        "kind": "Event",
+        "stage": "ResponseComplete",
+        "verb": verb,
+        "user": {"username": account},
+        "objectRef": {"resource": "secrets", "apiVersion": "v1"},
+        **more,
+        "requestReceivedTimestamp": f"2026-09-21T02:{second // 60:02}:{second % 60:02}.000000Z",
+        "stageTimestamp": f"2026-09-21T02:{second // 60:02}:{second % 60:02}.500000Z",
+    }
+    return json.dumps(event, separators=(",", ":")) + "\n"
+
+
+def test_audit_script_counts_recent_requests_and_passes_on_no_body(tmp_path):
+    layout = Layout(str(tmp_path), sudo=())
+    argv = audit_log.build_audit_script(layout)
+    assert subprocess.run(argv).returncode == audit_log.MISSING
+    log = Path(layout.at(audit_log.PATH))
+    log.parent.mkdir(parents=True)
+    body = {"verb": "list", "username": "hunter2", "namespace": "hunter2"}
+    events = [
+        'ut line","verb":"list"}\n',
+        write_event("list", "long ago", 0),
+        *(write_event("list", "Jane Doe", 600 + n) for n in range(4)),
+        write_event("update", "sync", 610, requestObject=body),
+        write_event("watch", "kubelet", 610),
+        write_event("list", "unfinished", 610, stage="RequestReceived"),
+    ]
+    log.write_text("".join(events))
+    said = subprocess.run(argv, capture_output=True, check=True).stdout
+    audit = audit_log.parse_audit([said], 0)
+    assert b"hunter2" not in said and audit.span == 10
+    assert [(one.account, one.verb, one.resource, one.count, one.seconds) for one in audit.requests] == [
+        ("Jane Doe", "list", Resource("secrets"), 4, 2.0),
+        ("sync", "update", Resource("secrets"), 1, 0.5),
+    ]
