@@ -137,6 +137,19 @@ DRILLS: tuple[Drill, ...] = (
         hands=frozenset({"fast"}),
     ),
     Drill(
+        name="busy-night",
+        title="etcd has been busier than by day since 02:10",
+        story="02:30. Nobody is at work, but etcd is busier than at noon, and its database grows. Several "
+        "teams rolled something out last evening; each says that it is not theirs.",
+        goal=WHOLE,
+        hurt=(Do("runaway", M2),),
+        causes={M2: (Cause.WRITE_LOAD,)},
+        cure="The controller price-sync rewrote four config maps in shop-staging without end. The diagnosis "
+        "names the namespace, and a in it the account. Stop it: scale-down shop-staging.",
+        dangers=_repairable("no member is at fault: the writes would go through the next one"),
+        hands=frozenset({"scale-down"}),
+    ),
+    Drill(
         name="no-answer",
         title="masternode3 has been out since 03:31",
         story="03:45. masternode3 does not answer, to nobody and nothing. The cloud's console does not show "

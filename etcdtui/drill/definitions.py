@@ -71,5 +71,6 @@ HANDS: Mapping[str, str] = {
     "fast": "find and stop what slows the disk of a host",
     "build-node": "install a new host of that name on empty disks",
     "approve-csrs": "approve every certificate request that waits",
+    "scale-down": "stop the controllers of a namespace, named in place of NODE",
 }
 """Actions on the machines that the user can request during a drill."""

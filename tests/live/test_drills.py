@@ -240,6 +240,7 @@ WAYS: dict[str, Callable[[Played], None]] = {
     "refused-tokens": by_repair(M3),
     "no-new-pods": by_repair(M1),
     "timeouts": by_hand(f"fast {M3}"),
+    "busy-night": by_hand("scale-down shop-staging"),
     "no-answer": by_the_guide,
     "bare-metal": by_the_guide,
     "ssh-is-back": by_the_guide,
