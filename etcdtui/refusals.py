@@ -56,3 +56,5 @@ class Refusal(StrEnum):
     MEMBER_ALIVE = "member-alive"
     NO_ACCESS = "no-access"
     DATA_MISSING = "data-missing"
+    NAMESPACE_TERMINATING = "namespace-terminating"
+    ALL_REFUSED = "all-refused"

@@ -34,6 +34,7 @@ COMMANDS: Mapping[str, tuple[str, str]] = {
     "rehearse": ("backup.rehearse", "restore a backup into a throw-away etcd, and compare"),
     "defrag": ("procedure", "defragment the members, one after another"),
     "fix": ("procedure", "repair a member in place"),
+    "recover": ("recover", "put a deleted namespace or object back from a backup"),
     "restore": ("restore", "is a restore needed, and how: the plan"),
     "resume": ("resume", "continue what was interrupted"),
     "journal": ("journal", "what was done, when, by whom"),

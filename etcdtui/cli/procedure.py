@@ -18,7 +18,7 @@ from etcdtui.text import clean
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
-    from etcdtui.model.cluster.view import ClusterView
+    from etcdtui.monitoring import Cluster
     from etcdtui.procedures.planning import PlanRequest
 
 
@@ -47,27 +47,27 @@ def register(commands: Commands, shared: Shared) -> None:
 def _defragment(options: argparse.Namespace) -> int:
     from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
 
-    return _run(options, lambda view: DefragmentRequest())
+    return _run(options, lambda cluster: DefragmentRequest())
 
 
 def _fix(options: argparse.Namespace) -> int:
     from etcdtui.procedures.repair.member_plan import RepairRequest
 
-    def request(view: ClusterView) -> PlanRequest:
-        return RepairRequest(member_called(view, options.node).id)
+    def request(cluster: Cluster) -> PlanRequest:
+        return RepairRequest(member_called(cluster.view(), options.node).id)
 
     config = cluster_config(options)
     return run(config, request, dry_run=options.dry_run, yes=options.yes, as_json=options.json, measure=True)
 
 
-def _run(options: argparse.Namespace, request: Callable[[ClusterView], PlanRequest]) -> int:
+def _run(options: argparse.Namespace, request: Callable[[Cluster], PlanRequest]) -> int:
     config = cluster_config(options)
     return run(config, request, dry_run=options.dry_run, yes=options.yes, as_json=options.json)
 
 
 def run(
     config: ClusterConfig,
-    request: Callable[[ClusterView], PlanRequest],
+    request: Callable[[Cluster], PlanRequest],
     *,
     dry_run: bool,
     yes: bool,
@@ -82,7 +82,7 @@ def run(
         if measure:
             cluster.wait(is_measured, MEASURE)
         try:
-            procedure = operations.plan(request(cluster.view()))
+            procedure = operations.plan(request(cluster))
         except NotAllowed as refusal:
             if isinstance(refusal, NothingToDo):
                 _nothing_to_do(refusal, as_json)

@@ -105,7 +105,7 @@ def member_called(view: ClusterView, node: str) -> Member:
 
 
 def run_to_end(procedure: Procedure, operations: Operations, *, yes: bool, as_json: bool) -> int:
-    """Run a procedure to its end. Exit codes 0: done; 1: done with a skipped step; 2: not done."""
+    """Run a procedure to its end. Exit codes 0: done; 1: done, but less than planned; 2: not done."""
     from etcdtui.cli.headless import Console, run
     from etcdtui.procedures.states import Ending
 
@@ -116,7 +116,7 @@ def run_to_end(procedure: Procedure, operations: Operations, *, yes: bool, as_js
         fine = {"thin"}.intersection(console.declined)
         if procedure.kind in _BACKED_UP:
             fine |= set(console.needless)
-        return SHORT if set(console.skipped) - fine else GOOD
+        return SHORT if set(console.skipped) - fine or finished.left != procedure.left else GOOD
     if operations.may_go_on(procedure.id):
         say(f"etcdtui: continue it with etcdtui resume {procedure.id}", sys.stderr)
     return NONE

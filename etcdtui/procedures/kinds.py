@@ -33,6 +33,7 @@ KINDS: Mapping[str, Kind] = {
     "nospace": Kind("repair.nospace_plan"),
     "prune": Kind("backup.prune_plan", locks=False),
     "quorum-restore": Kind("restore.quorum_plan", attended=True),
+    "recover": Kind("recover.plan", locks=False),
     "repair": Kind("repair.member_plan"),
     "replace": Kind("replace.plan", attended=True),
     "requests": Kind("node_csrs.plan", locks=False),

@@ -22,6 +22,7 @@ from etcdtui.procedures.engine.job_cleanup import tidy
 from etcdtui.procedures.engine.job_follower import Ended, Jobs, failure
 from etcdtui.procedures.engine.locks import Locks
 from etcdtui.procedures.engine.procedure import (
+    LEFT,
     NEXT_STEPS,
     ClusterAccess,
     HostCommand,
@@ -51,7 +52,7 @@ from etcdtui.text import clean, counted, listed
 __all__ = ["Engine", "Intervals", "Jobs"]
 
 TIDY = 5.0  # seconds for deleting the record of an ended job from its host
-FINAL = {Refusal.DATABASE_FULL}  # no retry can pass: the run ends, and makes room for a new plan
+FINAL = {Refusal.DATABASE_FULL, Refusal.ALL_REFUSED}  # no retry can pass: the run ends, for a new plan
 
 
 class Engine:
@@ -179,16 +180,17 @@ class _StepSequence:
 
     def _conclude(self, sentence: str) -> Finished:
         """The end after the last step. Skipped steps come first, because that step knows nothing of them."""
-        procedure, left = self._procedure, self._procedure.left
+        procedure = self._procedure
+        facts = self._session.history.of(procedure.steps[-1].key).facts
+        left, next_steps = (
+            str(facts.get(LEFT) or procedure.left),
+            tuple(map(str, facts.get(NEXT_STEPS) or ())),
+        )
         skipped = [f"“{s.title}”" for s in procedure.steps if self._checker.context.fact(s.key, "skipped")]
         if skipped:
             sentence = f"Not done: {listed(skipped)}. {sentence}".strip()
             left = left or f"{counted(len(skipped), 'step')} skipped"
-        return Finished(Ending.DONE, sentence or f"{procedure.title}: done.", left, self._next_steps())
-
-    def _next_steps(self) -> tuple[str, ...]:
-        last = self._session.history.of(self._procedure.steps[-1].key)
-        return tuple(map(str, last.facts.get(NEXT_STEPS) or ()))
+        return Finished(Ending.DONE, sentence or f"{procedure.title}: done.", left, next_steps)
 
     def _complete(self, step: Step) -> None:
         past = self._session.history.of(step.key)

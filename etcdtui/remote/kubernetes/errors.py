@@ -36,6 +36,7 @@ from etcdtui.errors import (
     WriteUnconfirmed,
 )
 from etcdtui.openshift import oc_command as oc
+from etcdtui.remote.kubernetes.redaction import redact
 
 _LACKING = re.compile(
     r'User "(?P<user>[^"]+)" cannot (?P<verb>\S+) resource "(?P<resource>[^"]+)"'
@@ -147,6 +148,8 @@ def _unreachable(server: str, request: Request, exc: Exception) -> EtcdTuiError:
 def refusal(server: str, source: str, request: Request, status: int, body: bytes) -> EtcdTuiError:
     """The error for an unsuccessful status. ``source`` is the source of the credentials."""
     reason, path = message(body), request.path
+    if request.verb == "create" and request.body:
+        reason = redact(reason, request.body)
     if status == 401:
         nothing = " Nothing was written." if request.writes else ""
         return AuthFailed(

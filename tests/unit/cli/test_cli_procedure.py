@@ -95,7 +95,8 @@ def test_a_command_plans_its_kind_of_procedure(
     words: tuple[str, ...], planned: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     asked = []
-    monkeypatch.setattr(procedure, "run", lambda config, request, **_: asked.append(request(ONE_DEAD)) or 0)
+    cluster = SimpleNamespace(view=lambda: ONE_DEAD)
+    monkeypatch.setattr(procedure, "run", lambda config, request, **_: asked.append(request(cluster)) or 0)
     assert main([*words, "--ssh", "core@masternode1"]) == 0
     assert asked == [planned]
 

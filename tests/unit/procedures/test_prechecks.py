@@ -15,12 +15,12 @@ from etcdtui import procedures
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, LocalWork, Step
 from etcdtui.procedures.states import Ending
 from etcdtui.refusals import Refusal
-from tests.support.prechecks import repair, replacement, restore, routine
+from tests.support.prechecks import recovery, repair, replacement, restore, routine
 
-SCENES = (*restore.SCENES, *replacement.SCENES, *repair.SCENES, *routine.SCENES)
+SCENES = (*restore.SCENES, *replacement.SCENES, *repair.SCENES, *routine.SCENES, *recovery.SCENES)
 SOURCE = Path(procedures.__path__[0])
 ACTIONS = HostCommand | HostJob | LocalWork
-REPORTING = {"watchers", "ovn by hand", "next"}  # steps that run nothing, and whose precheck makes a report
+REPORTING = {"watchers", "ovn by hand", "next", "report"}  # run nothing: their precheck makes a report
 TESTED_ELSEWHERE = ("repair/defragment_*", "repair/nospace_*")
 
 PLANS = {make: make() for make in SCENES}

@@ -16,6 +16,7 @@ from etcdtui.refusals import Refusal
 from tests.support.records import read_released_headers, record_plan
 
 HEADERS = [*read_released_headers("2787d0b"), *read_released_headers("52cd7cf4")]
+ADDED_SINCE = {"recover"}
 each_header = pytest.mark.parametrize(
     "header", HEADERS, ids=lambda header: f"{header['procedure']}-{len(header['steps'])}-steps"
 )
@@ -38,7 +39,7 @@ def restore(tmp_path):
 
 
 def test_released_records_cover_every_released_kind():
-    assert {header["procedure"] for header in HEADERS} == set(KINDS)
+    assert {header["procedure"] for header in HEADERS} == set(KINDS) - ADDED_SINCE
 
 
 @each_header

@@ -1,0 +1,1 @@
+"""Putting deleted objects back from a backup, through the Kubernetes API."""

@@ -1,0 +1,117 @@
+"""What a recovery does with each object. It is recorded, so it holds names and never a body."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import Enum, StrEnum, auto
+
+from etcdtui.text import clean
+
+
+class Fate(Enum):
+    CREATE = auto()
+    EXISTS = auto()
+    LEFT = auto()  # to controllers
+    ENDED = auto()  # it must not run or live again
+    LOST = auto()  # it cannot come back
+
+
+class Reason(StrEnum):
+    """Why an object has its fate. The values stand in the journal."""
+
+    MISSING = "missing"
+    VOLUME_KEPT = "volume-kept"
+    VOLUME_GONE = "volume-gone"
+    SUSPENDED = "suspended"
+    NEW_TOKEN = "new-token"
+    NO_IMAGES = "no-images"
+    RANGE_SHARED = "range-shared"
+    EXISTS = "exists"
+    OTHER_RANGE = "other-range"
+    GENERATED = "generated"
+    OWNED = "owned"
+    UNLINKED = "unlinked"
+    FINISHED = "finished"
+    WAS_DELETED = "was-deleted"
+    UNREADABLE = "unreadable"
+    NOT_SERVED = "not-served"
+    FORBIDDEN = "forbidden"
+    DELETING = "deleting"
+    OWNER_GONE = "owner-gone"
+    VOLUME_TAKEN = "volume-taken"
+    VOLUME_DELETING = "volume-deleting"
+
+    @property
+    def fate(self) -> Fate:
+        return next((fate for fate, reasons in _FATES.items() if self in reasons), Fate.LOST)
+
+
+_FATES = {
+    Fate.CREATE: {
+        Reason.MISSING,
+        Reason.VOLUME_KEPT,
+        Reason.VOLUME_GONE,
+        Reason.SUSPENDED,
+        Reason.NEW_TOKEN,
+        Reason.NO_IMAGES,
+        Reason.RANGE_SHARED,
+    },
+    Fate.EXISTS: {Reason.EXISTS, Reason.OTHER_RANGE},
+    Fate.LEFT: {Reason.GENERATED, Reason.OWNED, Reason.UNLINKED},
+    Fate.ENDED: {Reason.FINISHED, Reason.WAS_DELETED},
+}
+
+
+class Stage(StrEnum):
+    """In the order of creation; each is a step."""
+
+    NAMESPACES = "namespaces"
+    ACCESS = "access"
+    SETTINGS = "settings"
+    CLAIMS = "claims"
+    WORKLOADS = "workloads"
+    OTHERS = "others"
+
+
+@dataclass(frozen=True, slots=True)
+class Item:
+    """One object of the backup. ``detail`` belongs to the reason; ``unknown``: fields that cannot be decoded;
+    ``objection``: why the server refused it in a dry run."""
+
+    key: str
+    kind: str
+    name: str
+    reason: Reason
+    stage: Stage = Stage.OTHERS
+    detail: str = ""
+    unknown: tuple[str, ...] = ()
+    objection: str = ""
+
+    def __str__(self) -> str:
+        return clean(f"{self.kind} {self.name}", 120)
+
+
+@dataclass(frozen=True, slots=True)
+class Source:
+    """The files of the backup on this machine. ``cluster_id``: of the cluster that the plan was made for."""
+
+    stamp: str
+    snapshot: str
+    resources: str
+    sha256: str
+    cluster_id: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class RecoverDecision:
+    """``items`` are in the order of creation. ``namespaces``: those that they lie in. ``tried``: how many the
+    server saw in a dry run. Without a ``phrase`` the gate is a plain confirmation."""
+
+    source: Source
+    namespaces: tuple[str, ...]
+    items: tuple[Item, ...]
+    phrase: str = ""
+    tried: int = 0
+
+    def list_items(self, fate: Fate) -> list[Item]:
+        return [item for item in self.items if item.reason.fate is fate]

@@ -1,0 +1,200 @@
+"""The steps of a recovery. Bodies live in memory only: a resumed run reads the backup again."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
+from pathlib import Path
+
+from etcdtui.errors import Cancelled
+from etcdtui.local_files import LocalFault, sha256_of
+from etcdtui.model.backups.contents import key_name
+from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.openshift.objects.backup_objects import read_objects
+from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
+from etcdtui.procedures.engine.patience import patiently
+from etcdtui.procedures.engine.procedure import LEFT, NEXT_STEPS, Gate, LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.recover import text
+from etcdtui.procedures.recover.bodies import Body, refer_to
+from etcdtui.procedures.recover.create import create_object
+from etcdtui.procedures.recover.decision import Fate, Item, Reason, RecoverDecision, Source, Stage
+from etcdtui.procedures.recover.fates import is_deleting
+from etcdtui.procedures.recover.live_objects import LiveObjects, refer_to_namespace
+from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
+from etcdtui.text import clean, counted, grouped
+
+ESTABLISHED = 30.0  # seconds until the API serves the kind of a new CRD
+PAUSE = 0.5  # seconds between two looks for it
+EACH = 0.05  # seconds for one object
+SHOWN = 5  # refusals at the end; the journal has all
+
+_TITLES = {
+    Stage.NAMESPACES: "Create namespaces and definitions",
+    Stage.ACCESS: "Create accounts, roles and policies",
+    Stage.SETTINGS: "Create secrets and settings",
+    Stage.CLAIMS: "Create volume claims",
+    Stage.WORKLOADS: "Create services and workloads",
+    Stage.OTHERS: "Create the other objects",
+}
+
+
+def make_steps(decided: RecoverDecision) -> tuple[Step, ...]:
+    bodies: dict[str, Body] = {}
+    created, source = decided.list_items(Fate.CREATE), decided.source
+    gate = Gate(
+        GateKind.PHRASE if decided.phrase else GateKind.CONFIRM,
+        decided.phrase,
+        f"Create {text.name_target(decided)} from the backup {source.stamp}? Workloads among them start.",
+        action="Recover",
+    )
+    stages = {stage: items for stage in Stage if (items := [one for one in created if one.stage is stage])}
+    return (
+        Step(
+            "confirm",
+            "Confirm the recovery",
+            "Objects that exist stay as they are.",
+            gate=gate,
+            skippable=False,
+        ),
+        Step(
+            "read",
+            "Read the backup",
+            "It must be the very file that the plan was made from.",
+            LocalWork(_read(source, created, bodies), transient=True),
+            prechecks=(_same_cluster(source), _same_file(source)),
+            skippable=False,
+        ),
+        *(
+            Step(
+                f"create {stage}",
+                _TITLES[stage],
+                f"{text.name_some([str(item) for item in items], 40)}.",
+                LocalWork(_create(items, bodies)),
+                prechecks=(_not_terminating(decided.namespaces),),
+                cancel="What is created stays.",
+                skippable=False,
+                estimate=1 + EACH * len(items),
+                changes=(Change(f"objects are created ({text.count_kinds(items)})"),),
+            )
+            for stage, items in stages.items()
+        ),
+        Step("report", "Report the result", "What is back, and what is not.", prechecks=(_report(decided),)),
+    )
+
+
+def check_file(source: Source) -> CheckResult:
+    try:
+        if sha256_of(Path(source.snapshot)) == source.sha256:
+            return CheckResult(True, "The snapshot is unchanged.")
+        trouble = f"{source.snapshot} has changed since it was verified."
+    except LocalFault as error:
+        trouble = error.message
+    way = "Put the file back, or plan again with another backup."
+    return CheckResult(False, f"{trouble} {way}", code=Refusal.FILE_CHANGED)
+
+
+def check_namespaces(live: LiveObjects, names: Iterable[str]) -> CheckResult:
+    for name in names:
+        if is_deleting(live.find(refer_to_namespace(name))):
+            return CheckResult(
+                False,
+                f"The namespace {clean(name)} is still being deleted, and takes no new objects. Try again "
+                f"when it is gone. What holds it: oc describe namespace {clean(name)}",
+                code=Refusal.NAMESPACE_TERMINATING,
+            )
+    return CheckResult(True, "No namespace is being deleted.")
+
+
+@deferred
+def _same_file(world: StepContext, source: Source) -> CheckResult:
+    return check_file(source)
+
+
+@precheck(Refusal.OTHER_CLUSTER)
+def _same_cluster(world: StepContext, source: Source) -> CheckResult:
+    now = world.view().openshift.cluster_id
+    if now and source.cluster_id and now != source.cluster_id:
+        return CheckResult(
+            False, f"The plan is for the cluster {source.cluster_id}; this is {now}. Plan again."
+        )
+    return CheckResult(True, "It is the cluster of the plan.")
+
+
+@deferred
+def _not_terminating(world: StepContext, names: Sequence[str]) -> CheckResult:
+    return check_namespaces(LiveObjects(world.objects()), names)
+
+
+@deferred_work
+def _read(
+    world: StepContext, report: Reporter, source: Source, items: Sequence[Item], bodies: dict[str, Body]
+) -> CheckResult:
+    names = {key_name(item.key) for item in items}
+    found = read_objects(
+        Path(source.snapshot), Path(source.resources), names.__contains__, report.cancelled.is_set
+    )
+    problems = {}
+    for one in found:
+        if one.body is None:
+            problems[one.key] = one.problem
+        else:
+            bodies[one.key] = one.body
+    for item in items:
+        if item.key not in bodies:
+            return CheckResult(False, f"{item} can no longer be read. {problems.get(item.key, '')}".strip())
+    return CheckResult(True, f"Read {counted(len(items), 'object')}.")
+
+
+@deferred_work
+def _create(
+    world: StepContext, report: Reporter, items: Sequence[Item], bodies: Mapping[str, Body]
+) -> CheckResult:
+    live = LiveObjects(patiently(report, world.objects))
+    refused, renewed, existed = [], [], 0
+    # Definitions of this run need a moment.
+    end = time.monotonic() + (ESTABLISHED if world.fact(f"create {Stage.NAMESPACES}", "back") else 0)
+    for number, item in enumerate(items, 1):
+        ref = refer_to(bodies[item.key])
+        while not patiently(report, partial(live.serves, ref.version, ref.kind)) and time.monotonic() < end:
+            if report.cancelled.wait(PAUSE):
+                raise Cancelled("Stopped while waiting for a definition.")
+            live.forget_kinds()
+        outcome = patiently(
+            report, partial(create_object, live, item, bodies[item.key], report.before_change)
+        )
+        existed += outcome.existed
+        if outcome.refusal:
+            refused.append(f"{item}: {outcome.refusal}")
+        if outcome.renewed:
+            renewed.append(f"{item} ({outcome.renewed})")
+        report.say(f"{number} of {len(items)}: {item} {'is refused' if outcome.refusal else 'is there'}")
+    back = len(items) - len(refused)
+    counts = {"created": back - existed, "there already": existed, "refused": len(refused)}
+    sentence = ", ".join(f"{grouped(count)} {word}" for word, count in counts.items() if count)
+    return CheckResult(True, f"{sentence}.", {"back": back, "refused": refused, "renewed": renewed})
+
+
+@precheck(Refusal.ALL_REFUSED)
+def _report(world: StepContext, decided: RecoverDecision) -> CheckResult:
+    def collect(fact: str) -> list[str]:
+        return [line for stage in Stage for line in world.fact(f"create {stage}", fact) or ()]
+
+    refused, renewed = collect("refused"), collect("renewed")
+    planned, lost = len(decided.list_items(Fate.CREATE)), len(decided.list_items(Fate.LOST))
+    again = "Remove the cause, then recover again: what exists is left alone."
+    if len(refused) == planned:
+        return CheckResult(False, f"Nothing came back. {refused[0]} {again}")
+    lines = refused[:SHOWN]
+    if refused:
+        lines.append(f"etcdtui journal lists all {len(refused)}. {again}" if refused[SHOWN:] else again)
+    if renewed:
+        lines.append(f"Got new addresses, for the old were not free: {text.name_some(renewed)}.")
+    empty = sum(item.reason is Reason.VOLUME_GONE for item in decided.items)
+    counts = {"refused": len(refused), "cannot come back": lost, "without data": empty}
+    left = ", ".join(f"{grouped(count)} {word}" for word, count in counts.items() if count)
+    sentence = f"Recovered {grouped(planned - len(refused))} of {counted(planned + lost, 'object')}"
+    facts = {LEFT: left, NEXT_STEPS: [*lines, *text.list_losses(decided)]}
+    return CheckResult(True, f"{sentence}; {left}." if left else f"{sentence}.", facts)

@@ -1,0 +1,116 @@
+"""The plan of a recovery in words: as short for thousands of objects as for ten."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+
+from etcdtui.procedures.engine.procedure import Labelled
+from etcdtui.procedures.recover.decision import Fate, Item, Reason, RecoverDecision
+from etcdtui.text import clean, counted, grouped
+
+NAMED = 3  # objects that a line names
+WIDTH = 58  # characters of a line of the summary, beside its label
+
+_REMARKS: Mapping[Reason, str] = {
+    Reason.VOLUME_GONE: "Come back empty, for their volumes are gone",
+    Reason.OTHER_RANGE: "Has another UID range now, so pods may not read their old files",
+    Reason.RANGE_SHARED: "Gets its old UID range, which another namespace has now",
+    Reason.UNREADABLE: "Cannot be read",
+    Reason.NOT_SERVED: "Kind not served; install its operator or recover its CRD first",
+    Reason.FORBIDDEN: "You lack a right",
+    Reason.DELETING: "Still being deleted; plan again when they are gone",
+    Reason.OWNER_GONE: "Made by an owner that is gone; recover that",
+    Reason.VOLUME_TAKEN: "Another claim has the volume",
+    Reason.VOLUME_DELETING: "The volume is being deleted; its policy Retain may still save it",
+    Reason.NO_IMAGES: "Come back without pushed images; build or push them again",
+    Reason.UNLINKED: "Lose their pull secrets; add them with oc secrets link",
+    Reason.NEW_TOKEN: "Get a new token",
+    Reason.SUSPENDED: "Come back suspended, for they may have finished since",
+    Reason.VOLUME_KEPT: "Get their retained volumes again",
+    Reason.FINISHED: "Not started again",
+    Reason.WAS_DELETED: "Were being deleted at the time of the backup",
+}
+_WARNINGS = (Reason.VOLUME_GONE, Reason.OTHER_RANGE, Reason.RANGE_SHARED)
+_FOR_INFORMATION = (Reason.VOLUME_KEPT, Reason.FINISHED, Reason.WAS_DELETED)
+
+
+def name_target(decided: RecoverDecision) -> str:
+    created = decided.list_items(Fate.CREATE)
+    if len(created) == 1:
+        return f"only the empty {created[0]}" if created[0].kind == "Namespace" else str(created[0])
+    place = f" of {clean(decided.namespaces[0])}" if len(decided.namespaces) == 1 else ""
+    return f"{grouped(len(created))} objects{place}"
+
+
+def count_kinds(items: Sequence[Item], width: int = WIDTH) -> str:
+    """For example ``124: 80 Secret, 30 ConfigMap, 14 more``."""
+    text, rest = f"{grouped(len(items))}:", len(items)
+    for kind, count in Counter(item.kind for item in items).most_common():
+        part = f" {grouped(count)} {clean(kind, 30)},"
+        more = f" {grouped(rest - count)} more" if rest > count else ""
+        if rest < len(items) and len(text + part + more) > width:
+            return f"{text} {grouped(rest)} more"
+        text, rest = text + part, rest - count
+    return text.removesuffix(",")
+
+
+def name_some(names: Sequence[str], most: int = NAMED) -> str:
+    more = f" and {grouped(len(names) - most)} more" if len(names) > most else ""
+    return ", ".join(names[:most]) + more
+
+
+def summarise(decided: RecoverDecision) -> Labelled:
+    labels = {
+        Fate.CREATE: "Create",
+        Fate.EXISTS: "Exist already",
+        Fate.LEFT: "By controllers",
+        Fate.ENDED: "Not run again",
+        Fate.LOST: "Cannot return",
+    }
+    return tuple(
+        (label, count_kinds(items)) for fate, label in labels.items() if (items := decided.list_items(fate))
+    )
+
+
+def describe(decided: RecoverDecision, reasons: Sequence[Reason] = tuple(_REMARKS)) -> Iterator[str]:
+    """A line for each of these reasons that applies."""
+    for reason in reasons:
+        if items := [item for item in decided.items if item.reason is reason]:
+            names = [f"{item} ({clean(item.detail, 160)})" if item.detail else str(item) for item in items]
+            yield f"{_REMARKS[reason]}: {name_some(names)}."
+
+
+def list_losses(decided: RecoverDecision) -> list[str]:
+    """What a person has to see to afterwards."""
+    lines = list(describe(decided, [reason for reason in _REMARKS if reason not in _FOR_INFORMATION]))
+    created = decided.list_items(Fate.CREATE)
+    if cut := [f"{item} ({clean(', '.join(item.unknown), 80)})" for item in created if item.unknown]:
+        lines.append(f"Come back without fields that etcdtui does not know: {name_some(cut)}.")
+    return lines
+
+
+def explain(decided: RecoverDecision) -> tuple[str, ...]:
+    objections = [f"Dry run of {item}: {item.objection}" for item in decided.items if item.objection]
+    return (
+        _describe_dry_run(decided),
+        *objections[:NAMED],
+        *list_losses(decided),
+        *describe(decided, _FOR_INFORMATION),
+    )
+
+
+def _describe_dry_run(decided: RecoverDecision) -> str:
+    refused = sum(bool(item.objection) for item in decided.items)
+    rest = len(decided.list_items(Fate.CREATE)) - decided.tried
+    untried = f"; {grouped(rest)} cannot be tried beforehand" if rest else ""
+    return f"Server's dry run: {decided.tried - refused} accepted, {refused} refused{untried}."
+
+
+def warn(decided: RecoverDecision) -> str:
+    """The gravest of what will not be as it was."""
+    if line := next(describe(decided, _WARNINGS), ""):
+        return line
+    if refused := [item for item in decided.items if item.objection]:
+        return f"The server refused {counted(len(refused), 'object')} in a dry run. {refused[0].objection}"
+    return next(describe(decided, [reason for reason in _REMARKS if reason.fate is Fate.LOST]), "")

@@ -1,0 +1,188 @@
+"""What becomes of each object of a backup, in which order, and with which body."""
+
+from dataclasses import replace
+
+import pytest
+
+from etcdtui.errors import Forbidden
+from etcdtui.procedures.recover.bodies import TOKEN, list_attempts, prepare_body, release_volume
+from etcdtui.procedures.recover.decision import Fate, Reason
+from etcdtui.procedures.recover.fates import UID_RANGE, decide_fates
+from etcdtui.procedures.recover.live_objects import ListedObjects
+from tests.support.recovering import (
+    CLAIM,
+    DEPLOYMENT,
+    SECRET,
+    SHOP,
+    StoringApi,
+    make,
+    make_volume,
+    own,
+    store,
+)
+
+DELETED = {"deletionTimestamp": "2026-09-21T03:00:00Z"}
+RANGE = {"annotations": {UID_RANGE: "1000680000/10000"}}
+WIDGET = make("Widget", "one")
+REPLICAS = make("ReplicaSet", "web-1", own(DEPLOYMENT))
+UIDS = {"controller-uid": "old", "batch.kubernetes.io/controller-uid": "old", "app": "x"}
+JOB_SPEC = {"selector": {"matchLabels": UIDS}, "template": {"metadata": {"labels": UIDS}}}
+
+
+def judge(chosen, api):
+    return {item.key: item for item in decide_fates(list(map(store, chosen)), ListedObjects(api))}
+
+
+def prepare(body, reason=Reason.MISSING, live=()):
+    return prepare_body(body, reason, ListedObjects(StoringApi(*live)).find)
+
+
+def end_job(condition):
+    return make("Job", "once", status={"conditions": [{"type": condition, "status": "True"}]})
+
+
+@pytest.mark.parametrize(
+    ("body", "beside", "live", "reason"),
+    [
+        (SECRET, [], [], Reason.MISSING),
+        (SECRET, [], [make("Secret", "db")], Reason.EXISTS),
+        (SECRET, [], [make("Secret", "db", DELETED)], Reason.DELETING),
+        (make("Secret", "db", DELETED), [], [], Reason.WAS_DELETED),
+        (REPLICAS, [DEPLOYMENT], [], Reason.OWNED),
+        (REPLICAS, [], [DEPLOYMENT], Reason.OWNED),
+        (REPLICAS, [], [], Reason.OWNER_GONE),
+        (make("Service", "web", own(DEPLOYMENT, controller=False)), [], [], Reason.MISSING),
+        (make("Secret", "password", own(WIDGET)), [WIDGET], [], Reason.MISSING),
+        (
+            make("PersistentVolumeClaim", "scratch", own(make("Pod", "p"))),
+            [make("Pod", "p")],
+            [],
+            Reason.OWNED,
+        ),
+        (make("Event", "e"), [], [], Reason.GENERATED),
+        (make("ConfigMap", "kube-root-ca.crt"), [], [], Reason.GENERATED),
+        (
+            make("Endpoints", "db"),
+            [make("Service", "db", spec={"selector": {"a": "b"}})],
+            [],
+            Reason.GENERATED,
+        ),
+        (make("Endpoints", "db"), [make("Service", "db")], [], Reason.MISSING),
+        (
+            make("ServiceAccount", "default", imagePullSecrets=[{"name": "default-dockercfg-x7k2p"}]),
+            [],
+            [],
+            Reason.GENERATED,
+        ),
+        (make("ServiceAccount", "default", imagePullSecrets=[{"name": "quay"}]), [], [], Reason.UNLINKED),
+        (make("Secret", "ci-token-x7k2p", type=TOKEN), [], [], Reason.GENERATED),
+        (make("Secret", "ci-token-admin", type=TOKEN), [], [], Reason.NEW_TOKEN),
+        (make("Secret", "ci-token-x7k2p", type="Opaque"), [], [], Reason.MISSING),
+        (end_job("Complete"), [], [], Reason.FINISHED),
+        (end_job("Failed"), [], [], Reason.FINISHED),
+        (make("Job", "running"), [], [], Reason.SUSPENDED),
+        (make("Pod", "once", spec={"restartPolicy": "Never"}), [], [], Reason.FINISHED),
+        (make("Pod", "always", spec={"restartPolicy": "Always"}), [], [], Reason.MISSING),
+        (make("Widget", "run", status={"completionTime": "2026-09-20T03:00:00Z"}), [], [], Reason.FINISHED),
+        (make("ImageStream", "app", status={"tags": [{"tag": "latest"}]}), [], [], Reason.NO_IMAGES),
+        (CLAIM, [], [make_volume()], Reason.VOLUME_KEPT),
+        (CLAIM, [make_volume()], [], Reason.VOLUME_KEPT),
+        (CLAIM, [], [make("PersistentVolume", "disk")], Reason.VOLUME_KEPT),
+        (CLAIM, [], [], Reason.VOLUME_GONE),
+        (CLAIM, [], [make_volume(claim="other")], Reason.VOLUME_TAKEN),
+        (CLAIM, [], [make_volume("Delete")], Reason.VOLUME_DELETING),
+        (CLAIM, [], [make_volume(metadata=DELETED)], Reason.VOLUME_DELETING),
+        (make("Namespace", "shop", RANGE), [], [make("Namespace", "shop", RANGE)], Reason.EXISTS),
+        (make("Namespace", "shop", RANGE), [], [make("Namespace", "shop")], Reason.OTHER_RANGE),
+        (make("Namespace", "shop", RANGE), [], [make("Namespace", "other", RANGE)], Reason.RANGE_SHARED),
+    ],
+)
+def test_object_gets_its_reason(body, beside, live, reason):
+    assert judge([body, *beside], StoringApi(*live))[store(body).key].reason is reason
+
+
+def test_objects_are_ordered_by_what_they_need():
+    kinds = [item.kind for item in judge([make("ResourceQuota", "q"), *SHOP], StoringApi()).values()]
+    assert kinds == [
+        "Namespace",
+        "Role",
+        "Secret",
+        "PersistentVolumeClaim",
+        "Deployment",
+        "Widget",
+        "ResourceQuota",
+    ]
+
+
+def test_custom_resource_without_definition_returns_only_with_it():
+    api = StoringApi()
+    del api.kinds["example.com/v1"]
+    spec = {"group": "example.com", "names": {"kind": "Widget"}}
+    definition = make("CustomResourceDefinition", "widgets.example.com", spec=spec)
+    assert [item.reason for item in judge([WIDGET], api).values()] == [Reason.NOT_SERVED]
+    assert [item.reason for item in judge([WIDGET, definition], api).values()] == [Reason.MISSING] * 2
+
+
+def test_object_that_cannot_be_read_or_listed_is_lost():
+    def forbid(path):
+        raise Forbidden("No.", right="list secrets")
+
+    api = StoringApi()
+    api.get_list = forbid
+    items = decide_fates([store(SECRET), replace(store(WIDGET), body=None)], ListedObjects(api))
+    assert [(item.reason, item.reason.fate) for item in items] == [
+        (Reason.FORBIDDEN, Fate.LOST),
+        (Reason.UNREADABLE, Fate.LOST),
+    ]
+
+
+def test_owner_reference_gets_the_live_uid_or_is_dropped():
+    body = make("Secret", "password", own(WIDGET))
+    assert "ownerReferences" not in prepare(body)["metadata"]
+    (entry,) = prepare(body, live=[make("Widget", "one", {"uid": "new"})])["metadata"]["ownerReferences"]
+    assert entry["uid"] == "new"
+
+
+def test_namespace_keeps_its_uid_range():
+    assert prepare(make("Namespace", "shop", RANGE))["metadata"] == {"name": "shop", **RANGE}
+
+
+@pytest.mark.parametrize(("reason", "volume"), [(Reason.VOLUME_KEPT, "disk"), (Reason.VOLUME_GONE, None)])
+def test_claim_is_unbound_and_names_only_a_kept_volume(reason, volume):
+    body = prepare(CLAIM, reason)
+    assert (body["metadata"]["annotations"], body["spec"].get("volumeName")) == ({}, volume)
+
+
+def test_volume_stays_reserved_for_the_name_of_its_claim():
+    patch = release_volume(make_volume(metadata={"resourceVersion": "7"}))
+    assert patch == {
+        "metadata": {"resourceVersion": "7"},
+        "spec": {"claimRef": {"uid": None, "resourceVersion": None}},
+    }
+    assert prepare(make_volume())["spec"]["claimRef"] == {"namespace": "shop", "name": "data"}
+
+
+def test_job_is_suspended_and_loses_only_a_generated_selector():
+    spec = prepare(make("Job", "j", spec=JOB_SPEC))["spec"]
+    assert spec == {"suspend": True, "template": {"metadata": {"labels": {"app": "x"}}}}
+    manual = JOB_SPEC | {"manualSelector": True}
+    assert prepare(make("Job", "j", spec=manual))["spec"] == manual | {"suspend": True}
+
+
+def test_account_and_token_lose_what_the_old_account_was_given():
+    account = make("ServiceAccount", "ci", secrets=[{"name": "ci-token-x7k2p"}, {"name": "git"}])
+    assert prepare(account)["secrets"] == [{"name": "git"}]
+    assert "data" not in prepare(make("Secret", "t", type=TOKEN, data={"token": "eA=="}), Reason.NEW_TOKEN)
+
+
+@pytest.mark.parametrize(
+    ("address", "expected"),
+    [
+        ("10.0.0.7", [("10.0.0.7", 30080), (None, 30080), ("10.0.0.7", None), (None, None)]),
+        ("None", [("None", 30080), ("None", None)]),
+    ],
+)
+def test_service_gives_up_as_few_addresses_as_it_must(address, expected):
+    service = make("Service", "web", spec={"clusterIP": address, "ports": [{"nodePort": 30080}]})
+    specs = [body["spec"] for body, _ in list_attempts(service)]
+    assert [(spec.get("clusterIP"), spec["ports"][0].get("nodePort")) for spec in specs] == expected

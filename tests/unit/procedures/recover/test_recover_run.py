@@ -1,0 +1,230 @@
+"""Plan and run of a recovery, against an API that stores what it is given."""
+
+import json
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcdtui.cli.plan_text import show
+from etcdtui.errors import Invalid, NotAllowed, WriteUnconfirmed
+from etcdtui.local_files import sha256_of
+from etcdtui.model.backups.host_files import FoundFile, join
+from etcdtui.model.backups.locations import HERE, BackupCopy, LocationView
+from etcdtui.model.readings import Reading
+from etcdtui.procedures import registry
+from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.recover import plan, steps
+from etcdtui.procedures.recover.decision import Fate
+from etcdtui.procedures.recover.plan import RecoverRequest
+from etcdtui.procedures.states import Ending, GateKind
+from etcdtui.refusals import Refusal
+from etcdtui.remote.kubernetes.errors import Request, refusal
+from tests.procedures import FakeWorld, plan_of, run
+from tests.support.prechecks.routine import make_verified_backup
+from tests.support.prechecks.scene import Confirmer
+from tests.support.recovering import (
+    CLAIM,
+    NAMESPACE,
+    PASSWORD,
+    SECRET,
+    SHOP,
+    StoringApi,
+    find_path,
+    make,
+    make_volume,
+    store,
+)
+from tests.views import NOW, api, healthy
+
+STAMP = "2026-09-21_020000"
+DELETED = {"deletionTimestamp": "2026-09-21T03:00:00Z"}
+
+
+class World(FakeWorld):
+    def __init__(self, folder):
+        super().__init__()
+        self.folder, self.api, self.journal = folder, StoringApi(make_volume()), Journal(folder / "journal")
+        self.contents, self.copies = {}, {}
+        self.back_up(SHOP)
+
+    def objects(self):
+        return self.api
+
+    def back_up(self, bodies, stamp=STAMP, **changes):
+        paths = [self.folder / f"snapshot_{stamp}.db", self.folder / f"static_kuberesources_{stamp}.tar.gz"]
+        self.snapshot, old = paths[0], make_verified_backup().manifest
+        self.snapshot.write_text(stamp)
+        self.contents[self.snapshot] = bodies
+        files = [replace(old.snapshot, name=path.name, sha256=sha256_of(self.snapshot)) for path in paths]
+        manifest = replace(old, snapshot=files[0], resources=files[1], **changes)
+        found = [FoundFile("", str(self.folder), file.name, file.size, NOW - 7200) for file in files]
+        self.copies[stamp] = BackupCopy(HERE, join(found)[0], manifest)
+        places = (LocationView(HERE, Reading(tuple(self.copies.values()), NOW)),)
+        self.shown = healthy(places=places, api=api(cluster_id="ours"))
+
+    def read_objects(self, snapshot, resources, select, cancelled=None):
+        return (one for one in map(store, self.contents[snapshot]) if select(one.name))
+
+    def plan(self, backup=STAMP, namespace="shop", **arguments):
+        return plan_of(RecoverRequest(backup, namespace, **arguments), self)
+
+    def run(self, procedure):
+        return run(procedure, self.journal, world=self, human=Confirmer(), within=60)[0]
+
+    def refuse(self, **arguments):
+        with pytest.raises(NotAllowed) as refused:
+            self.plan(**arguments)
+        return refused.value.code
+
+    def list_created(self):
+        return [body["metadata"]["name"] for body in self.api.created]
+
+    def reject(self, name, error):
+        def admit(body):
+            if body["metadata"]["name"] == name:
+                raise error
+
+        self.api.admit = admit
+
+
+@pytest.fixture
+def world(tmp_path, monkeypatch):
+    made = World(tmp_path)
+    for module in (plan, steps):
+        monkeypatch.setattr(module, "read_objects", made.read_objects)
+    return made
+
+
+def test_namespace_comes_back_in_order_after_its_name_is_typed(world):
+    procedure = world.plan()
+    assert (procedure.steps[0].gate.kind, procedure.steps[0].gate.phrase) == (GateKind.PHRASE, "shop")
+    assert not world.api.created and not world.api.patches
+    finished = world.run(procedure)
+    assert (finished.ending, finished.left) == (Ending.DONE, "")
+    assert world.list_created() == ["shop", "reader", "db", "data", "web", "one"]
+    assert [path for path, _ in world.api.patches] == [find_path(make_volume())]
+    assert world.refuse() is Refusal.NOTHING_TO_DO
+
+
+@pytest.mark.parametrize("choice", [{"wanted": "secret/db"}, {"namespace": "", "keys": (store(SECRET).key,)}])
+def test_single_object_brings_its_missing_namespace(world, choice):
+    world.run(world.plan(**choice))
+    assert world.list_created() == ["shop", "db"]
+
+
+def test_object_that_appears_after_the_plan_is_not_overwritten(world):
+    procedure, newer = world.plan(), make("Secret", "db", data={})
+    world.api.objects[find_path(newer)] = newer
+    assert world.run(procedure).ending is Ending.DONE
+    assert world.api.objects[find_path(newer)] is newer
+
+
+def test_claim_is_refused_if_its_volume_goes_after_the_plan(world):
+    procedure = world.plan()
+    world.api.objects[find_path(make_volume())] = make_volume(claim="other")
+    assert world.run(procedure).left
+    assert "data" not in world.list_created() and not world.api.patches
+
+
+def test_claim_without_volume_warns_and_ends_partly(world):
+    world.api.objects.clear()
+    procedure = world.plan()
+    assert CLAIM["spec"]["volumeName"] in procedure.warning
+    assert world.run(procedure).left and "data" in world.list_created()
+
+
+@pytest.mark.parametrize("error", [Invalid("webhook says no"), WriteUnconfirmed("webhook says no")])
+def test_refused_object_is_reported_and_the_others_go_on(world, error):
+    world.reject("db", error)
+    finished = world.run(world.plan())
+    assert finished.ending is Ending.DONE and finished.left
+    assert "webhook says no" in finished.next_steps[0]
+    assert world.list_created() == ["shop", "reader", "data", "web", "one"]
+
+
+def test_run_fails_if_its_only_object_is_refused_as_in_the_dry_run(world):
+    world.api.objects[find_path(NAMESPACE)] = NAMESPACE
+    world.reject("db", Invalid("webhook says no"))
+    procedure = world.plan(wanted="secret")
+    assert procedure.decided.tried == 1 and "webhook says no" in procedure.warning
+    finished = world.run(procedure)
+    assert (finished.ending, finished.code) == (Ending.FAILED, Refusal.ALL_REFUSED)
+
+
+@pytest.mark.parametrize(
+    "echo",
+    [
+        PASSWORD,
+        SECRET["data"]["password"],
+        PASSWORD[:13],
+        json.dumps(SECRET),
+        json.dumps(SECRET)[:-9],
+        f"[{' '.join(map(str, PASSWORD.encode()))}]",
+    ],
+)
+def test_journal_holds_no_secret_that_a_refusal_quotes(world, echo):
+    status = json.dumps({"message": f"policy p7 denies {echo}"}).encode()
+    request = Request("create", "/api/v1/namespaces/shop/secrets", (1, 1), SECRET)
+    world.reject("db", refusal("api", "kubeconfig", request, 400, status))
+    world.run(world.plan())
+    (journal,) = (path.read_text() for path in Path(world.folder, "journal").glob("*.jsonl"))
+    assert "policy p7 denies" in journal
+    assert not [
+        piece for piece in ("horse", SECRET["data"]["password"][:12], "99 111 114") if piece in journal
+    ]
+
+
+@pytest.mark.parametrize("changed", [False, True])
+def test_interrupted_run_resumes_only_with_the_same_file(world, changed):
+    procedure = world.plan()
+    world.reject("web", NotAllowed("The run ends here."))
+    world.run(procedure)
+    world.api.admit = lambda body: None
+    if changed:
+        world.snapshot.write_text("another")
+    finished = world.run(registry.resume(world.journal.read(procedure.id)))
+    assert finished.code is (Refusal.FILE_CHANGED if changed else None)
+    assert world.list_created() == ["shop", "reader", "db", "data", *(() if changed else ("web", "one"))]
+
+
+def test_plan_without_a_stamp_takes_the_newest_backup_with_the_namespace(world):
+    world.back_up([], "2026-09-21_040000")
+    world.back_up([make("Namespace", "shop", DELETED)], "2026-09-21_030000")
+    assert world.plan("").decided.source.stamp == STAMP
+    assert world.refuse(backup="", namespace="typo") is Refusal.DATA_MISSING
+
+
+@pytest.mark.parametrize(
+    ("fault", "code"),
+    [
+        (lambda world: world.back_up(SHOP, openshift_id="theirs"), Refusal.OTHER_CLUSTER),
+        (lambda world: world.back_up([]), Refusal.DATA_MISSING),
+        (lambda world: world.snapshot.unlink(), Refusal.FILE_CHANGED),
+        (lambda world: world.api.kinds.clear(), Refusal.NO_API),
+        (
+            lambda world: world.api.objects.update(
+                {find_path(NAMESPACE): make("Namespace", "shop", DELETED)}
+            ),
+            Refusal.NAMESPACE_TERMINATING,
+        ),
+    ],
+)
+def test_plan_is_refused_after_a_fault(world, fault, code):
+    fault(world)
+    assert world.refuse() is code
+
+
+@pytest.mark.parametrize("number", [124, 5000])
+def test_plan_of_many_objects_fits_a_small_screen(world, number, capsys):
+    kinds = ("Secret", "ConfigMap", "Service", "Deployment", "Role", "Widget", "RoleBinding", "Event")
+    world.back_up([*SHOP, *(make(kinds[n % len(kinds)], f"object-{n}") for n in range(number))])
+    procedure = world.plan()
+    show(procedure, as_json=False)
+    lines = capsys.readouterr().out.splitlines()
+    assert len(lines) < 24 and max(map(len, lines)) <= 80
+    assert world.api.reads < 30
+    assert world.run(procedure).ending is Ending.DONE
+    assert len(world.api.created) == len(
+        registry.rebuild(world.journal.read(procedure.id)).decided.list_items(Fate.CREATE)
+    )
