@@ -20,7 +20,8 @@ from etcdtui.model.members import Timing
 from etcdtui.text import listed, milliseconds, size
 
 LATE = 0.01  # seconds, mean, for an answer that takes a tenth of a ms of CPU
-WAITING, THROTTLED, STOLEN = 0.25, 0.5, 0.1  # seconds a second; shares
+WAITING = 1.0  # seconds a second, of all threads; on a busy host a healthy etcd has a third of it
+THROTTLED, STOLEN = 0.5, 0.1  # shares
 FAULTS, MEMORY_LEFT = 20.0, 0.1  # pages a second; share
 STALL = 0.5  # seconds
 COMPACTING = 0.3  # share of the time
@@ -74,13 +75,18 @@ def find_bottlenecks(view: ClusterView) -> Mapping[int, Diagnosis]:
     found = dict(client_rules.blame_clients(view, profile, rows))
     for member in members:
         own = next((one for rule in _RULES if (one := rule(member))), None)
-        own = own or _blame_link(member, profile, rows) or _list_rivals(member)
+        link = _blame_link(member, profile, rows)
+        if link is not None and link.sure is Sure.CERTAIN:
+            own = _add_cause(link, own)
+        own = own or link or _list_rivals(member)
         client = found.get(member.row.member.id)
-        if client is not None and own is not None:
-            found[member.row.member.id] = replace(client, because=(*client.because, f"also: {own.what}"))
-        elif own is not None:
-            found[member.row.member.id] = own
+        if first := (_add_cause(client, own) if client else own):
+            found[member.row.member.id] = first
     return _mark_victims(found, rows)
+
+
+def _add_cause(first: Diagnosis, second: Diagnosis | None) -> Diagnosis:
+    return replace(first, because=(*first.because, f"also: {second.what}")) if second else first
 
 
 def _mark_victims(found: Mapping[int, Diagnosis], rows: Mapping[int, MemberHealth]) -> dict[int, Diagnosis]:
@@ -156,7 +162,7 @@ def _blame_cpu(m: _Member) -> Diagnosis | None:
             "Reserve CPU for this virtual machine",
         )
         return Diagnosis(Cause.SHORT_OF_CPU, what, (f"steal time {m.host.steal:.0%}", *late), step=step)
-    if etcd is not None and etcd.waiting >= max(WAITING, etcd.running):
+    if etcd is not None and etcd.waiting >= max(WAITING, 3 * etcd.running):
         waits = (
             f"each second, etcd's threads wait {etcd.waiting:.2f} s for a CPU and run {etcd.running:.2f} s"
         )

@@ -67,7 +67,11 @@ def start_hog(scene: Scene) -> list[str]:
     """etcd shares one core with a process of far more weight."""
     etcd = scene.plane.lab.fleet.host(scene.host.node.name).kubelet.pid
     assert etcd is not None
-    both = CPU_GROUPS / f"etcdtui-faults-{os.getpid()}"
+    own = next(
+        line for line in Path("/proc/self/cgroup").read_text().split() if "cpu" in _name_controllers(line)
+    )
+    parent = CPU_GROUPS / own.partition(":/")[2]
+    both = parent / f"etcdtui-faults-{os.getpid()}"
     for group, shares in (
         (both, 2048),
         (both / "etcd", 100),
@@ -78,10 +82,7 @@ def start_hog(scene: Scene) -> list[str]:
         (group / "cpu.shares").write_text(str(shares))
     cores = os.sched_getaffinity(0)
     _confine(scene.run_program(HOG, "while True: pass"), both / "hog", {max(cores)})
-    own = next(
-        line for line in Path("/proc/self/cgroup").read_text().split() if "cpu" in _name_controllers(line)
-    )
-    scene.healing.callback(_confine, etcd, CPU_GROUPS / own.partition(":/")[2], cores)
+    scene.healing.callback(_confine, etcd, parent, cores)
     _confine(etcd, both / "etcd", {max(cores)})
     return []
 
