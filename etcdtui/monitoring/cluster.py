@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from etcdtui.etcd.snapshot.contents import Contents
     from etcdtui.model.cluster.probe import Probe
     from etcdtui.model.space import Space
+    from etcdtui.monitoring.listed_keys import ListedKeys
     from etcdtui.remote.kubernetes.api import Api
 
 HEALTH_TIMEOUT = 30.0  # seconds
@@ -225,7 +226,7 @@ class Cluster:
 
     def open_contents(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool]
-    ) -> AbstractContextManager[Contents]:
+    ) -> AbstractContextManager[Contents | ListedKeys]:
         """The keys of the running cluster. Blocks; raises as ``open_live``."""
         from etcdtui.monitoring.live_snapshot import open_live
 

@@ -11,6 +11,7 @@ import shutil
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
+from functools import partial
 from pathlib import Path
 
 from etcdtui.errors import Cancelled, NotAllowed, Unreachable
@@ -19,10 +20,11 @@ from etcdtui.etcd.snapshot.contents import Contents
 from etcdtui.etcd.snapshot.space import measure_space
 from etcdtui.etcd.snapshot_stream import REQUEST, decode_snapshot
 from etcdtui.local_files import faults
-from etcdtui.model.cluster.view import ClusterView, Transport
+from etcdtui.model.cluster.view import ClusterView, EndpointView, Transport
 from etcdtui.model.space import Space
 from etcdtui.monitoring.gateway_connection import open_pipe
 from etcdtui.monitoring.hosts.query_host import QueryHost
+from etcdtui.monitoring.listed_keys import ListedKeys, list_keys
 from etcdtui.refusals import Refusal
 from etcdtui.remote.etcd_pipe import GatewayPipe
 from etcdtui.text import size
@@ -41,14 +43,18 @@ def measure_live(
     """Raises NotAllowed, Cancelled, LocalFault, and the errors of the connection to etcd."""
     instead = "Measure a backup instead: etcdtui space BACKUP"
     with _hold_snapshot(query_host, view, progress, cancelled, instead) as path:
-        return measure_space(path, lambda done, total: progress(KEYS, done, total), cancelled)
+        return measure_space(path, partial(progress, KEYS), cancelled)
 
 
 @contextmanager
 def open_live(
     query_host: QueryHost, view: ClusterView, progress: Progress, cancelled: Callable[[], bool]
-) -> Iterator[Contents]:
+) -> Iterator[Contents | ListedKeys]:
     """Raises as ``measure_live``."""
+    endpoint = view.best_endpoint()
+    if endpoint is not None and not _has_gateway(query_host, endpoint):
+        yield list_keys(query_host, endpoint.url, partial(progress, KEYS), cancelled)
+        return
     instead = "Compare it with a newer backup instead."
     with (
         _hold_snapshot(query_host, view, progress, cancelled, instead) as path,
@@ -64,7 +70,7 @@ def _hold_snapshot(
     endpoint = view.best_endpoint()
     if endpoint is None or endpoint.status.value is None:
         raise Unreachable(f"No member of {view.name} responds, so its data cannot be read.", instead)
-    if endpoint.way is Transport.ETCDCTL or not query_host.access.can_pipe:
+    if not _has_gateway(query_host, endpoint):
         raise NotAllowed(
             f"etcd's HTTP gateway cannot be used from {query_host.host}, and only it sends a snapshot.",
             instead,
@@ -79,6 +85,10 @@ def _hold_snapshot(
                 progress(SNAPSHOT, file.tell(), expected)
         file.flush()
         yield Path(f"/dev/fd/{file.fileno()}")
+
+
+def _has_gateway(query_host: QueryHost, endpoint: EndpointView) -> bool:
+    return endpoint.way is not Transport.ETCDCTL and query_host.access.can_pipe
 
 
 def _check_room(needed: int) -> None:

@@ -6,17 +6,16 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
-from etcdtui.errors import Cancelled, NotAllowed
+from etcdtui.errors import Cancelled
 from etcdtui.etcd.snapshot.contents import Contents
 from etcdtui.etcd.snapshot.diff import compare_entries
+from etcdtui.monitoring import listed_keys
 from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.monitoring.live_snapshot import open_live
 from etcdtui.openshift.host.host_output import HostAccess
-from etcdtui.refusals import Refusal
 from etcdtui.remote.local import LocalRunner
 from tests.data.record import Trio, trio
 from tests.live.versions import FOUND, VERSIONS
@@ -54,37 +53,45 @@ def open_keys(
 ) -> AbstractContextManager[Contents]:
     certificate, key = cluster.client
     access = HostAccess(
-        ca=str(cluster.authority.ca), certificate=str(certificate), key=str(key), openssl=openssl
+        ca=str(cluster.authority.ca),
+        certificate=str(certificate),
+        key=str(key),
+        openssl=openssl,
+        etcdctl=str(cluster.binaries / "etcdctl"),
     )
     view = healthy(endpoints=(replace(endpoint(1), url=cluster.endpoints[0], port=cluster.clients["m1"]),))
     return open_live(QueryHost("here", runner, access, (), 1), view, lambda *_: None, lambda: stop)
 
 
-def test_comparison_finds_what_changed_since_a_snapshot(
-    cluster: Trio, runner: LocalRunner, tmp_path: Path
-) -> None:
+@pytest.mark.parametrize("openssl", ["openssl", ""], ids=["gateway", "etcdctl"])
+def test_comparison_finds_what_changed_since_a_snapshot(cluster, runner, tmp_path, monkeypatch, openssl):
+    monkeypatch.setattr(listed_keys, "PAGE", 10)
     snapshot = tmp_path / "snapshot.db"
+    etcdctl(cluster, "del", "/later")
+    etcdctl(cluster, "del", "/new")
+    subprocess.run(
+        cluster.etcdctl("txn"),
+        input=b"\nput /b 1\nput /a 2\n\n\n",
+        check=True,
+        capture_output=True,
+        env={"ETCDCTL_API": "3"},
+    )
     put(cluster, "/gone")
     etcdctl(cluster, "snapshot", "save", str(snapshot))
     put(cluster, "/kubernetes.io/pods/prod/web-007")
     put(cluster, "/new")
     etcdctl(cluster, "del", "/gone")
-    with Contents(snapshot) as before, open_keys(cluster, runner) as now:
+    with Contents(snapshot) as before, open_keys(cluster, runner, openssl=openssl) as now:
         put(cluster, "/later")
-        found = compare_entries(before.live(), now.live())
+        found = compare_entries(before.live(), now.live(), exact=False)
         assert now.find_last_revision() == before.find_last_revision() + 3
     assert [one.key for one in found.added] == ["/new"]
     assert [one.key for one in found.changed] == ["/kubernetes.io/pods/prod/web-007"]
     assert [one.key for one in found.removed] == ["/gone"]
-    assert found.unchanged == COUNT - 1
+    assert found.unchanged == COUNT - 1 + 2
 
 
-def test_reading_ends_when_it_is_stopped(cluster: Trio, runner: LocalRunner) -> None:
-    with pytest.raises(Cancelled), open_keys(cluster, runner, stop=True):
+@pytest.mark.parametrize("openssl", ["openssl", ""], ids=["gateway", "etcdctl"])
+def test_reading_ends_when_it_is_stopped(cluster, runner, openssl):
+    with pytest.raises(Cancelled), open_keys(cluster, runner, openssl=openssl, stop=True):
         pass
-
-
-def test_reading_is_refused_without_a_way_to_the_gateway(cluster: Trio, runner: LocalRunner) -> None:
-    with pytest.raises(NotAllowed) as refusal, open_keys(cluster, runner, openssl=""):
-        pass
-    assert refusal.value.code is Refusal.NO_ACCESS and refusal.value.hint

@@ -31,8 +31,10 @@ def compare(
         return compare_entries(old.live(), new.live(), most)
 
 
-def compare_entries(before: Iterable[Entry], after: Iterable[Entry], most: int = MOST) -> Comparison:
-    """The same for results of ``Contents.live``."""
+def compare_entries(
+    before: Iterable[Entry], after: Iterable[Entry], most: int = MOST, *, exact: bool = True
+) -> Comparison:
+    """The same for results of ``Contents.live``. Unless ``exact``, only the main part of a revision counts."""
     gone: dict[bytes, tuple[int, int]] = {}
     came: dict[bytes, tuple[int, int]] = {}
     unchanged = 0
@@ -45,6 +47,9 @@ def compare_entries(before: Iterable[Entry], after: Iterable[Entry], most: int =
         if new is not None:
             came[new.key] = new.revision
         _bounded(gone, came, most)
+    for key in [] if exact else [key for key in gone if key in came and gone[key][0] == came[key][0]]:
+        del gone[key], came[key]
+        unchanged += 1
     return _comparison(gone, came, unchanged)
 
 

@@ -176,7 +176,7 @@ def compare(before: Backup, after: Backup, look: ReadProgress) -> Differences:
 def compare_with_live(before: Backup, open_live: OpenLive, look: ReadProgress) -> Differences:
     """Differences between a local backup and the running cluster. Raises as ``compare`` and ``open_live``."""
     with _opened(before, look, PASSES) as old, open_live(look.at, look.stopped) as now:
-        found = differences(compare_entries(old.live(), now.live()))
+        found = differences(compare_entries(old.live(), now.live(), exact=False))
         return replace(found, revision=now.find_last_revision())
 
 
