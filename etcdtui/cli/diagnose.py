@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import json
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from etcdtui.cli.cluster import cluster_config, cluster_of
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
     from etcdtui.model.cluster.view import ClusterView
     from etcdtui.model.diagnosis.report import Examination
 
-BRIEF = 3.0  # seconds
+BRIEF = 2.0  # seconds
 
 
 def register(commands: Commands, shared: Shared) -> None:
@@ -33,9 +34,10 @@ def register(commands: Commands, shared: Shared) -> None:
 
 
 def _run(options: argparse.Namespace) -> int:
+    from etcdtui.model.cluster.member_state import member_rows
     from etcdtui.model.cluster.probe import Probe
     from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
-    from etcdtui.model.diagnosis.report import Cause, examine
+    from etcdtui.model.diagnosis.report import Cause, Sure, examine
     from etcdtui.monitoring.diagnoses import diagnose_members
 
     cluster = cluster_of(cluster_config(options))
@@ -48,12 +50,15 @@ def _run(options: argparse.Namespace) -> int:
         if options.audit:
             cluster.read_audit()
         # A slow cluster answers the probes late, and the profile has explained that.
-        patience = BRIEF if find_bottlenecks(cluster.view()) else LONGEST
+        explained = find_bottlenecks(view := cluster.view())
+        brief = explained and all(row.well or row.member.id in explained for row in member_rows(view))
+        patience = BRIEF if brief else LONGEST
         view = diagnose_members(cluster, patience, also=[member.id for member in members])
     finally:
         cluster.close()
     unprobed = Probe(began=view.profile.at if view.profile else view.now, took=0.0)
     found = [examine(view, one.id, view.probes.get(one.id) or unprobed) for one in members]
+    found = [_doubt_unmeasured(view, one) for one in found]
     found.sort(key=lambda one: (not one.ails, one.cause is Cause.WAITS, one.name))
     if options.json:
         print(
@@ -64,7 +69,18 @@ def _run(options: argparse.Namespace) -> int:
             print(fitted(clean(line, 1000)))
     if any(one.ails and one.cause not in (Cause.ASKING, Cause.UNASKED) for one in found):
         return SHORT
-    return UNKNOWN if any(one.ails for one in found) else GOOD
+    return UNKNOWN if any(one.ails or one.sure is Sure.UNSURE for one in found) else GOOD
+
+
+def _doubt_unmeasured(view: ClusterView, seen: Examination) -> Examination:
+    """What was not measured is no evidence of health."""
+    from etcdtui.model.diagnosis.causes import Sure
+
+    profile = view.profile.member(seen.member_id) if view.profile else None
+    if seen.ails or profile is None or profile.problem is None:
+        return seen
+    what = f"{seen.name} answers, but its speed could not be measured"
+    return replace(seen, what=what, sure=Sure.UNSURE, because=(profile.problem.message,))
 
 
 def _word_step(view: ClusterView, seen: Examination) -> str:
@@ -100,8 +116,10 @@ def _encode(view: ClusterView, seen: Examination) -> dict[str, Any]:
 
 
 def _describe(view: ClusterView, seen: Examination) -> Iterator[str]:
+    from etcdtui.model.diagnosis.causes import Sure
+
     if not seen.ails:
-        yield f"● {seen.trouble}"
+        yield f"? {seen.trouble}: {seen.because[0]}" if seen.sure is Sure.UNSURE else f"● {seen.trouble}"
         return
     yield f"✗ {seen.trouble} ({seen.sure})"
     yield f"  → {_word_step(view, seen)}"

@@ -19,9 +19,10 @@ from etcdtui.text import clean
 WATCH_ALL: Final = Request("POST", "/v3/watch", b'{"create_request":{"key":"AA==","range_end":"AA=="}}')
 SAMPLE_WRITES, SAMPLE_BYTES = 300, 8 << 20
 
-# Lines may be cut, so they are not read as JSON.
+# Lines may be cut, so they are not read as JSON. A later page of a list starts at some object, but each ends
+# behind the prefix, whose "/" is a "0" there.
 _TIME = re.compile(r'"ts":"([^"]+)"')
-_RANGE = re.compile(r'key:\\"([^"\\]*).*range_response_count:(\d{1,12}) size:(\d{1,12})')
+_RANGE = re.compile(r'range_end:\\"([^"\\]*)0\\".*range_response_count:(\d{1,12}) size:(\d{1,12})')
 
 
 def parse_resource(key: str) -> Resource:
@@ -38,7 +39,7 @@ def parse_slow_ranges(lines: Iterable[str], now: float | None) -> tuple[SlowRang
         stamp, found = _TIME.search(line), _RANGE.search(line)
         at = parse_time(stamp[1]) if stamp else None
         if found and at is not None and now is not None and at >= now - WINDOW:
-            answers.setdefault(parse_resource(found[1]), []).append((int(found[3]), int(found[2])))
+            answers.setdefault(parse_resource(f"{found[1]}/"), []).append((int(found[3]), int(found[2])))
     ranked = sorted(answers.items(), key=lambda one: -sum(size for size, _ in one[1]))
     return tuple(SlowRange(name, len(sizes), max(sizes)[1], max(sizes)[0]) for name, sizes in ranked)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import threading
 import time
 from collections.abc import Callable, Iterable
@@ -20,7 +21,9 @@ from etcdtui.monitoring.watchers.watcher import Watcher
 LONGEST = 30.0  # seconds; a probe ends by itself before that
 SOONEST = 3.0  # seconds after a failure until its first probe: an etcd that is ending looks as if it hangs
 AGAIN = 20.0  # longest pause between the probes of a member, seconds
-IN_VAIN = 120.0  # seconds of pause after profiles that found nothing: a large cluster is always busy
+# Longest pauses after profiles that found nothing, in seconds: with strong signs of slowness, and with mild
+# ones, which a large cluster always has.
+IN_VAIN, BUSY = 120.0, 3600.0
 
 
 class Examinable(Protocol):
@@ -95,18 +98,21 @@ class ProfileWatcher(Watcher):
     def __init__(self, state: ClusterState, profile: Callable[[], None]) -> None:
         super().__init__("profile", state)
         self._profile = profile
-        self._due = 0.0  # monotonic
+        self._ended = -math.inf  # the last profile, monotonic
         self._pause = AGAIN
         self._found = False
         self._running = threading.Lock()
 
     def round(self) -> None:
-        if time.monotonic() < self._due:
+        waited = time.monotonic() - self._ended
+        if waited < AGAIN:
             return
         view = self.state.view()
-        if not is_slow_cluster(view, mildly=True) and not self._found:
+        if not self._found and not is_slow_cluster(view, mildly=True):
             self._pause = AGAIN
-        elif hosts_read(view) and self._running.acquire(blocking=False):
+            return
+        due = waited >= self._pause or (waited >= IN_VAIN and is_slow_cluster(view))
+        if due and hosts_read(view) and self._running.acquire(blocking=False):
             # Not in the round: a refresh waits for every watcher.
             threading.Thread(target=self._take, name="profile", daemon=True).start()
 
@@ -115,11 +121,13 @@ class ProfileWatcher(Watcher):
 
     def _take(self) -> None:
         from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks  # not needed at the start
+        from etcdtui.model.diagnosis.causes import Sure
 
         try:
             self._profile()
         finally:
-            self._found = bool(find_bottlenecks(self.state.view()))
-            self._due = time.monotonic() + (AGAIN if self._found else self._pause)
-            self._pause = AGAIN if self._found else min(IN_VAIN, 2 * self._pause)
+            found = find_bottlenecks(self.state.view()).values()
+            self._found = any(one.sure is not Sure.UNSURE for one in found)
+            self._pause = AGAIN if self._found else min(BUSY, 3 * self._pause)
+            self._ended = time.monotonic()
             self._running.release()

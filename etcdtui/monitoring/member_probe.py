@@ -102,9 +102,8 @@ class _Round:
         node = (self._own.node if self._own else "") or member.name
         answers = view.api_configured and view.api.problem is None  # else its timeout would be waited for
         self._node = node if answers and view.holds_name(member) else ""
-        self._slow = is_slow_cluster(view) and any(
-            r.member == member and may_run(r) for r in member_rows(view)
-        )
+        # Beside a dead member there is no time for it: a replacement or a restore may be waiting.
+        self._slow = is_slow_cluster(view) and all(map(may_run, member_rows(view)))
         self._lock = threading.Lock()
         self._answered = threading.Condition(self._lock)
         self._probe = Probe(began=ways.clock())

@@ -44,6 +44,7 @@ from etcdtui.remote.etcd_pipe import GatewayPipe
 WINDOW = 3.0  # seconds between the two readings of each counter
 LONGEST = 8.0  # seconds after which a part that is still missing is left out
 PATIENCE = 4  # seconds for one answer
+RUNTIME = 2  # seconds for each call of the container runtime
 PAUSE = 0.1  # seconds between two pings
 PEER_PINGS = 12
 WATCH = 1.5  # seconds
@@ -195,7 +196,7 @@ def _read_load(cluster: ProbedCluster, row: MemberHealth, clock: Callable[[], fl
     if row.host is None:
         raise Unreachable(f"The host of {row.member.label} is not known.")
     name, layout = row.host.name, cluster.looking_layout(row.host.name)
-    done = cluster.runner(name).run(build_load_script(layout, WINDOW, PATIENCE), timeout=LONGEST)
+    done = cluster.runner(name).run(build_load_script(layout, WINDOW, RUNTIME), timeout=LONGEST)
     if not done.ok:
         raise script_failed(name, done.status, done.err())
     load, ranges = parse_load(done.stdout, name)

@@ -34,7 +34,7 @@ def compare(
 def compare_entries(
     before: Iterable[Entry], after: Iterable[Entry], most: int = MOST, *, exact: bool = True
 ) -> Comparison:
-    """The same for results of ``Contents.live``. Unless ``exact``, only the main part of a revision counts."""
+    """The same for results of ``Contents.live``. Unless ``exact``, sub-revisions are ignored."""
     gone: dict[bytes, tuple[int, int]] = {}
     came: dict[bytes, tuple[int, int]] = {}
     unchanged = 0

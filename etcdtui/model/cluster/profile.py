@@ -16,7 +16,7 @@ PROFILE_SHARED = 2.0  # seconds after its end in which a profile counts as new
 
 @dataclass(frozen=True, slots=True)
 class ProcessLoad:
-    """``owner``: its pod or systemd unit, if known. ``cpu`` in cores, ``written`` and ``memory`` in bytes."""
+    """``owner``: its pod or unit. ``vital``: part of the platform. ``cpu`` in cores, the others in bytes."""
 
     pid: int
     name: str
@@ -24,6 +24,7 @@ class ProcessLoad:
     cpu: float = 0.0
     written: float = 0.0
     memory: int = 0
+    vital: bool = False
 
     @property
     def label(self) -> str:

@@ -68,7 +68,7 @@ def is_suspect(metrics: DiskMetrics) -> bool:
 def may_run(row: MemberHealth) -> bool:
     """Whether there may be a process to measure: one that is slow enough looks silent."""
     reached = row.host is not None and row.host.link.problem is None
-    return row.runs or (row.state is MemberState.SILENT and reached)
+    return row.runs or (row.state in (MemberState.SILENT, MemberState.UNKNOWN) and reached)
 
 
 def is_slow_cluster(view: ClusterView, *, mildly: bool = False) -> bool:

@@ -11,13 +11,14 @@ from dataclasses import dataclass, replace
 
 from etcdtui.model.cluster.latency import RTT_ADVICE
 from etcdtui.model.cluster.member_state import DENYING, MemberHealth, member_rows
-from etcdtui.model.cluster.profile import FRESH_PROFILE, HostLoad, MemberProfile, ProcessLoad, Profile
+from etcdtui.model.cluster.profile import FRESH_PROFILE, HostLoad, MemberProfile, ProcessLoad
 from etcdtui.model.cluster.slowness import MILD_FLUSH, get_metrics, is_starved, time_quorum
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis import client_rules
 from etcdtui.model.diagnosis.causes import DIAGNOSE_AGAIN, Cause, Culprit, CulpritKind, Diagnosis, Sure
+from etcdtui.model.diagnosis.link_rules import blame_link
 from etcdtui.model.members import Timing
-from etcdtui.text import listed, milliseconds, size
+from etcdtui.text import milliseconds, size
 
 LATE = 0.01  # seconds, mean, for an answer that takes a tenth of a ms of CPU
 WAITING = 1.0  # seconds a second, of all threads; on a busy host a healthy etcd has a third of it
@@ -25,6 +26,7 @@ THROTTLED, STOLEN = 0.5, 0.1  # shares
 FAULTS, MEMORY_LEFT = 20.0, 0.1  # pages a second; share
 STALL = 0.5  # seconds
 COMPACTING = 0.3  # share of the time
+FLOODED = 2 << 20  # bytes a second from etcd itself, with which a sound disk may be slow
 HOG, WRITER = 0.25, 512 << 10  # cores; bytes a second
 
 
@@ -44,7 +46,7 @@ class _Member:
 
     @property
     def late(self) -> bool:
-        return (self.seen.lateness or 0.0) >= LATE or is_starved(self.row) or not self.row.current
+        return (self.seen.lateness or 0.0) >= LATE or is_starved(self.row) or self.seen.metrics is None
 
     @property
     def flushes(self) -> Timing:
@@ -75,18 +77,14 @@ def find_bottlenecks(view: ClusterView) -> Mapping[int, Diagnosis]:
     found = dict(client_rules.blame_clients(view, profile, rows))
     for member in members:
         own = next((one for rule in _RULES if (one := rule(member))), None)
-        link = _blame_link(member, profile, rows)
-        if link is not None and link.sure is Sure.CERTAIN:
-            own = _add_cause(link, own)
-        own = own or link or _list_rivals(member)
-        client = found.get(member.row.member.id)
-        if first := (_add_cause(client, own) if client else own):
-            found[member.row.member.id] = first
+        link, client = blame_link(member.row, profile, rows), found.get(member.row.member.id)
+        # What a client does explains more, but not a device that fails on its own.
+        firm = [one for one in (own, link) if one is not None and one.sure is Sure.CERTAIN]
+        rest = [one for one in (client, own, link) if one is not None and one not in firm]
+        if first := next(iter((*firm, *rest)), None) or _list_rivals(member):
+            also = (f"also: {one.what}" for one in (*firm, *rest)[1:])
+            found[member.row.member.id] = replace(first, because=(*first.because, *also))
     return _mark_victims(found, rows)
-
-
-def _add_cause(first: Diagnosis, second: Diagnosis | None) -> Diagnosis:
-    return replace(first, because=(*first.because, f"also: {second.what}")) if second else first
 
 
 def _mark_victims(found: Mapping[int, Diagnosis], rows: Mapping[int, MemberHealth]) -> dict[int, Diagnosis]:
@@ -96,7 +94,7 @@ def _mark_victims(found: Mapping[int, Diagnosis], rows: Mapping[int, MemberHealt
     leader = next((one for one in found if rows[one].role == "leader"), None)
     for member_id, row in rows.items():
         own = found.get(member_id)
-        if writer is not None and own is not None and own.cause in _STRAINED and not _has_neighbour(own):
+        if writer is not None and own is not None and own.cause in _STRAINED and not _stands_alone(own):
             what = f"{row.member.label} is slowed by the writes that reach {rows[writer].member.label}"
             marked[member_id] = _wait_for(rows[writer], what, (own.what, *own.because))
         elif own is None and leader is not None and (row.state in DENYING or time_quorum(row) > RTT_ADVICE):
@@ -105,8 +103,8 @@ def _mark_victims(found: Mapping[int, Diagnosis], rows: Mapping[int, MemberHealt
     return marked
 
 
-def _has_neighbour(found: Diagnosis) -> bool:
-    return any(one.kind is CulpritKind.PROCESS for one in found.culprits)
+def _stands_alone(found: Diagnosis) -> bool:
+    return found.sure is Sure.CERTAIN or any(one.kind is CulpritKind.PROCESS for one in found.culprits)
 
 
 def _wait_for(other: MemberHealth, what: str, because: tuple[str, ...]) -> Diagnosis:
@@ -147,20 +145,15 @@ def _blame_cpu(m: _Member) -> Diagnosis | None:
     etcd, what = m.host.etcd, f"{m.name} is short of CPU"
     if not m.late:
         return None
-    late = (
-        ()
-        if m.seen.lateness is None
-        else (f"an answer that needs no disk takes {milliseconds(m.seen.lateness)} ms",)
-    )
+    timed = f"an answer that needs no disk takes {milliseconds(m.seen.lateness)} ms"
+    late = () if m.seen.lateness is None else (timed,)
     if etcd is not None and etcd.throttled >= THROTTLED:
         because = (f"its control group reaches its CPU limit in {etcd.throttled:.0%} of the periods", *late)
         found = Diagnosis(Cause.SHORT_OF_CPU, what, because, Sure.CERTAIN)
         return replace(found, what=f"{what}: it has a CPU limit", step="Remove the CPU limit of etcd")
     if m.host.steal >= STOLEN:
-        what, step = (
-            f"{what}: the hypervisor takes {m.host.steal:.0%}",
-            "Reserve CPU for this virtual machine",
-        )
+        what = f"{what}: the hypervisor takes {m.host.steal:.0%}"
+        step = "Reserve CPU for this virtual machine"
         return Diagnosis(Cause.SHORT_OF_CPU, what, (f"steal time {m.host.steal:.0%}", *late), step=step)
     if etcd is not None and etcd.waiting >= max(WAITING, 3 * etcd.running):
         waits = (
@@ -191,7 +184,8 @@ def _blame_disk(m: _Member) -> Diagnosis | None:
         f"{device.name} writes {size(device.written)}/s, {milliseconds(device.write_time)} ms a write, "
         f"and is {device.busy:.0%} busy"
     )
-    sure = Sure.CERTAIN if confirmed else Sure.LIKELY
+    flooded = (m.host.etcd.written if m.host.etcd else device.written) >= FLOODED
+    sure = Sure.CERTAIN if confirmed and not flooded else Sure.LIKELY
     found = Diagnosis(
         Cause.SLOW_DISK, what, tuple(because), sure, culprits=(Culprit(CulpritKind.DEVICE, device.name),)
     )
@@ -221,39 +215,10 @@ def _accuse(found: Diagnosis, process: ProcessLoad, what: str) -> Diagnosis:
     return replace(
         found,
         what=what,
-        step=f"Stop or limit {process.label}",
+        step=f"Find what drives {process.label}. Do not stop it"
+        if process.vital
+        else f"Stop or limit {process.label}",
         culprits=(*found.culprits, Culprit(CulpritKind.PROCESS, process.label)),
-    )
-
-
-def _blame_link(m: _Member, profile: Profile, rows: Mapping[int, MemberHealth]) -> Diagnosis | None:
-    """Where one member is an end of every slow link, the others are not to blame."""
-    slow = [
-        one for one in profile.links if one.seconds > RTT_ADVICE and {one.source, one.target} <= rows.keys()
-    ]
-    pairs, me = {frozenset((one.source, one.target)) for one in slow}, m.row.member.id
-    common = frozenset.intersection(*pairs) if pairs else frozenset()
-    mine = [one for one in slow if me in (one.source, one.target)]
-    if not mine or (common and me not in common):
-        return None
-    names = sorted({rows[end].member.label for one in mine for end in (one.source, one.target) if end != me})
-    worst = max(one.seconds for one in mine)
-    because = tuple(
-        f"the quickest round trip from {rows[one.source].member.label} to {rows[one.target].member.label} "
-        f"takes {milliseconds(one.seconds)} ms"
-        for one in mine
-    )
-    # An end that is late itself may be all that there is to it.
-    ends = [profile.member(end) for one in mine for end in (one.source, one.target)]
-    prompt = all(end is not None and end.lateness is not None and end.lateness < worst / 2 for end in ends)
-    return Diagnosis(
-        Cause.SLOW_NETWORK,
-        f"slow network between {m.name} and {listed(names)}: {milliseconds(worst)} ms",
-        (*because, *(("both ends answer at once on their own hosts",) if prompt else ())),
-        Sure.CERTAIN if prompt else Sure.UNSURE,
-        f"Check the network {f'of {m.name}' if len(names) > 1 else 'between the two hosts'}",
-        culprits=tuple(Culprit(CulpritKind.MEMBER, name) for name in names),
-        rivals=() if prompt else (Cause.SHORT_OF_CPU,),
     )
 
 

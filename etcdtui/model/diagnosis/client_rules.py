@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
@@ -14,6 +15,7 @@ from etcdtui.text import age, counted, grouped, size
 
 FLOOD = 100.0  # writes a second of one kind in one namespace
 FRESH_AUDIT = 600.0  # seconds
+_PLATFORM = re.compile(r"system:(?!serviceaccount:)|system:serviceaccount:(openshift|kube)-")
 _WRITES = ("create", "update", "patch", "apply", "delete")
 
 
@@ -49,8 +51,10 @@ def _blame_reads(
     logged = (
         f"its log: {counted(top.count, 'slow read')} of {top.resource}, up to {grouped(top.objects)} objects"
     )
-    what = f"a client lists {top.resource} on {name} again and again, {size(top.size)} each"
-    found = Diagnosis(Cause.LARGE_READS, what, (because[0], logged, *because[1:]), Sure.CERTAIN)
+    # An API server that starts lists everything once.
+    again, sure = (" again and again", Sure.CERTAIN) if top.count >= 3 else ("", Sure.UNSURE)
+    what = f"a client lists {top.resource} on {name}{again}, {size(top.size)} at a time"
+    found = Diagnosis(Cause.LARGE_READS, what, (because[0], logged, *because[1:]), sure)
     return _name_account(found, audit, ("list",), top.resource)
 
 
@@ -60,8 +64,9 @@ def _blame_writes(seen: MemberProfile, profile: Profile, audit: Audit | None) ->
         return None
     each = seen.metrics.traffic.writes / sample.count  # writes a second for each one in the sample
     writes, rate = sample.resource_writes * each, sample.resource_bytes * each
-    loops = sample.key_writes >= 3 and sample.key_writes * each >= LOOP / 4 and writes >= LOOP
-    if not (loops or writes >= FLOOD or rate >= LARGE_WRITES):
+    loops = sample.key_writes >= LOOP and sample.key_writes * each >= LOOP / 2 and writes >= LOOP
+    floods = writes >= FLOOD and sample.resource.kind != "leases"  # each node renews its own
+    if not (loops or floods or rate >= LARGE_WRITES):
         return None
     what = f"a client writes {sample.resource} {writes:.0f} times a second, {size(rate)}/s"
     because = (
@@ -92,10 +97,13 @@ def _name_account(
         step = "Find the client: it may use etcd directly, or OpenShift's own API server"
         return replace(found, because=(*found.because, why), step=step)
     top = like[0]
+    step = f"Scale down or repair the client that runs as {top.account}"
+    if _PLATFORM.match(top.account):
+        step = f"Find what drives {top.account}. Do not stop it"
     seen = f"audit logs: {top.verb} {top.resource}, {grouped(top.count)} times in {age(audit.span)}"
     return replace(
         found,
         because=(seen, *found.because),
-        step=f"Scale down or repair the client that runs as {top.account}",
+        step=step,
         culprits=(*found.culprits, Culprit(CulpritKind.ACCOUNT, top.account)),
     )

@@ -7,7 +7,7 @@ from etcdtui.model.cluster.member_state import LAGGING
 from etcdtui.model.cluster.slowness import get_metrics, has_slow_flushes, is_starved
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
-from etcdtui.model.diagnosis.causes import SLOW_CAUSES
+from etcdtui.model.diagnosis.causes import Cause
 
 
 def heir(view: ClusterView, member_id: int) -> MemberHealth | None:
@@ -30,12 +30,22 @@ def heir(view: ClusterView, member_id: int) -> MemberHealth | None:
 def find_quick_heir(view: ClusterView, row: MemberHealth) -> MemberHealth | None:
     """The member that relieves this slow one; None if it does not lead, or no follower is quicker."""
     best = heir(view, row.member.id) if row.role == "leader" else None
-    return None if best is None or _is_slow(view, best) else best
+    if best is None or _is_slow(view, best):
+        return None
+    # With disks that are alike, the advice would return at once for the new leader.
+    own = find_bottlenecks(view).get(row.member.id)
+    alike = 2 * _time_flush(view, best) > _time_flush(view, row)
+    return None if own is not None and own.cause is Cause.SLOW_DISK and alike else best
+
+
+def _time_flush(view: ClusterView, row: MemberHealth) -> float:
+    seen = view.profile.member(row.member.id) if view.profile else None
+    return seen.metrics.fsync.mean if seen and seen.metrics else 0.0
 
 
 def _is_slow(view: ClusterView, row: MemberHealth) -> bool:
     metrics = get_metrics(view, row)
     flushes = metrics is not None and has_slow_flushes(metrics)
     own = find_bottlenecks(view).get(row.member.id)
-    blamed = own is not None and own.cause in SLOW_CAUSES
+    blamed = own is not None and own.cause is not Cause.WAITS
     return row.state is MemberState.SLOW or flushes or blamed or is_starved(row)

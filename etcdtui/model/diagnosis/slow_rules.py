@@ -30,6 +30,8 @@ def get_bottleneck(e: Evidence) -> Diagnosis | None:
 
 def diagnose_stalls(e: Evidence) -> Diagnosis | None:
     """Flushes or pauses that outlast the timeouts make a member look cut off, hung or suspended."""
+    if e.row.state is MemberState.UNKNOWN:
+        return get_bottleneck(e)
     if e.row.state not in (*DENYING, MemberState.SILENT):
         return None
     if _is_stopped(e):

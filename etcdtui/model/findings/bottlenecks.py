@@ -32,7 +32,9 @@ def report_bottlenecks(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
     for row in rows:
         seen, name = found[row.member.id], row.member.label
         blamed = {one.name for one in seen.culprits}
-        # A victim yields to its culprit, and of a slow link's two ends the second to the first.
+        if seen.cause is Cause.COMPACTING:  # all members do it at once
+            blamed = {one.member.label for one in rows if found[one.member.id].cause is seen.cause}
+        # A victim yields to its culprit, and of two with the same trouble the second to the first.
         earlier = rows if seen.cause is Cause.WAITS else rows[: rows.index(row)]
         causes = [bottleneck_key(one.member) for one in earlier if one.member.label in blamed]
         step = seen.step or TREATMENTS[seen.cause].step

@@ -19,7 +19,10 @@ def offer_handover(view: ClusterView, health: ClusterHealth, finding: Finding) -
     leader = health.leader
     if leader is None or finding.member_id != leader.member.id:
         return finding
-    if finding.code not in (Code.MEMBER_SLOW, Code.DISK_SLOW) and finding.cause not in SLOW_CAUSES:
+    slow = (
+        finding.cause in SLOW_CAUSES if finding.cause else finding.code in (Code.MEMBER_SLOW, Code.DISK_SLOW)
+    )
+    if not slow:
         return finding
     seen = get_diagnosis(view, leader.member.id)
     if find_quick_heir(view, leader) is None or (seen is not None and seen.heir_id is None):

@@ -16,6 +16,8 @@ from etcdtui.text import clean
 
 _SECTOR = 512  # bytes, in /proc/diskstats for every device
 _LINES = 500
+_PLATFORM = ("openshift-", "kube-")  # namespaces, and programs
+_VITAL = ("systemd", "kubelet", "crio", "conmon", "sshd", "etcd", "ovs", "ovn", "NetworkManager", *_PLATFORM)
 
 _Sections = Mapping[str, Sequence[str]]
 
@@ -91,9 +93,11 @@ def _parse_etcd(found: _Sections, seconds: float) -> EtcdLoad | None:
 def _parse_others(found: _Sections, seconds: float) -> Iterator[ProcessLoad]:
     hertz, page = _parse_numbers(first_line(found, "units"), 2)
     owners = {pid: lines[0] for pid, lines in by_word(found.get("unit", ())).items()}
+    platform = set()
     for pid, lines in by_word(found.get("pod", ())).items():
         pod, _, rest = lines[0].partition("_")  # POD_NAMESPACE_CONTAINER-ID.log
         owners[pid] = f"pod {rest.partition('_')[0]}/{pod}"
+        platform |= {pid} if rest.startswith(_PLATFORM) else set()
     own = first_line(found, "etcd").partition(" ")[0]
     for line in found.get("process", ()):
         words = line.split(" ", 5)
@@ -101,4 +105,5 @@ def _parse_others(found: _Sections, seconds: float) -> Iterator[ProcessLoad]:
             number, ticks, written, pages, _ = _parse_numbers(line, 5)
             name, owner = clean(words[5], 20), clean(owners.get(words[0], ""), 130)
             cpu = ticks / (hertz or 100) / seconds
-            yield ProcessLoad(int(number), name, owner, cpu, written / seconds, int(pages * page))
+            vital = words[0] in platform or name.startswith(_VITAL)
+            yield ProcessLoad(int(number), name, owner, cpu, written / seconds, int(pages * page), vital)

@@ -4,14 +4,18 @@
 
 . ./common.sh
 
-limit=$1 seconds=$2 data=$3 id='' pid=''
+limit=$1 seconds=$2 data=$3
 printf 'etcdtui load\n'
-if have crictl; then
-  id=$(timeout -k 1 "$limit" crictl ps -q --label io.kubernetes.container.name=etcd 2>/dev/null |
-    grep -E '^[0-9a-f]{6,64}$' | head -n 1)
-  [ -z "$id" ] || pid=$(timeout -k 1 "$limit" crictl inspect "$id" 2>/dev/null |
-    sed -n 's/^ \{2,8\}"pid": \([0-9][0-9]*\).*/\1/p' | head -n 1)
-fi
+find_container() {
+  timeout -k 1 "$limit" crictl ps -q --label io.kubernetes.container.name=etcd 2>/dev/null |
+    grep -E '^[0-9a-f]{6,64}$' | head -n 1
+}
+# On a starved host the container runtime is late, too. It is asked only if the name does not tell.
+pid=$(grep -lx etcd /proc/[0-9]*/comm 2>/dev/null | cut -d / -f 3)
+case $pid in '' | *"$nl"*)
+  pid=$(timeout -k 1 "$limit" crictl inspect "$(find_container)" 2>/dev/null |
+    sed -n 's/^ \{2,8\}"pid": \([0-9][0-9]*\).*/\1/p' | head -n 1);;
+esac
 [ "${pid:-0}" -gt 1 ] || pid=none
 device=$(stat -Lc %d "$(near "$data")" 2>/dev/null) || device=0
 device="$((device >> 8 & 4095)) *$((device & 255 | device >> 12 & 1048320))"
@@ -44,8 +48,12 @@ subtract='
       printf "process %s %.0f %.0f %s %.0f %s\n", p, cpu[2, p] - cpu[1, p], io[2, p] - io[1, p], pages[p],
         faults[2, p] - faults[1, p], name[p]
   }'
-found=$({ read_counters; sleep "$seconds"; read_counters; } 2>/dev/null | awk "$subtract")
-printf '%s\n' "$found" | grep -v '^process ' | head -n 20
+read_log() {
+  timeout -k 1 "$limit" crictl logs --tail 400 "$(find_container)" 2>&1 | grep 'read-only range ' |
+    tail -n 40 | cut -c 1-1500 | told log
+}
+found=$({ read_counters; sleep "$seconds" & read_log; wait; read_counters; } 2>/dev/null | awk "$subtract")
+printf '%s\n' "$found" | grep -v '^process ' | head -n 60
 printf '%s\n' "$found" | sed -n "s/^process $pid /etcd $pid /p"
 printf 'units %s %s\n' "$(getconf CLK_TCK)" "$(getconf PAGESIZE)"
 grep -E '^Mem(Total|Available):' /proc/meminfo
@@ -60,7 +68,5 @@ done | sort -u | while read -r word number rest; do
   done
   printf '%s\n' "$groups" | grep -oE '[^/]+\.service$' | head -n 1 | told "unit $number"
 done
-[ -z "$id" ] || timeout -k 1 "$limit" crictl logs --tail 400 "$id" 2>&1 | grep 'read-only range ' |
-  tail -n 40 | cut -c 1-1500 | told log
 { date +%s.%N; date +%s; } | told date
 printf 'end\n'

@@ -17,7 +17,7 @@ def log_range(second, prefix, objects, size):
         "ts": f"2026-09-21T02:00:{second:02}.000Z",
         "msg": "apply request took too long",
         "prefix": "read-only range ",
-        "request": f'key:"{prefix}" range_end:"{prefix[:-1]}0" ',
+        "request": f'key:"{prefix}later/page\\000" range_end:"{prefix[:-1]}0" ',
         "response": f"range_response_count:{objects} size:{size}",
     }
     return json.dumps(entry, separators=(",", ":"))

@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -73,6 +74,10 @@ def test_damaged_output_is_read_or_refused(at, noise, cut):
 def test_script_reads_the_counters_of_a_real_process(tmp_path):
     with subprocess.Popen([sys.executable, "-c", "while True: pass"]) as busy:
         try:
+            # Without a process of that name it asks the runtime; another test may run one.
+            grep = tmp_path / "grep"
+            grep.write_text(f'#!/bin/sh\n[ "$1" = -lx ] || exec {shutil.which("grep")} "$@"')
+            grep.chmod(0o700)
             crictl = tmp_path / "crictl"
             crictl.write_text(
                 f"""#!/bin/sh\ncase $1 in ps) echo abcdef;; inspect) echo '    "pid": {busy.pid},';; esac"""

@@ -206,3 +206,46 @@ def test_failed_member_is_explained_only_by_a_profile_of_its_probe(taken, cause)
 def test_dead_member_is_no_reason_for_a_profile():
     assert not is_slow_cluster(with_endpoints(leaderless(1), gone(2), gone(3)), mildly=True)
     assert is_slow_cluster(with_endpoints(endpoint(1), endpoint(2), flushing(3, 0.2)))
+
+
+def test_platform_process_is_named_but_not_to_be_stopped():
+    server = ProcessLoad(9, "kube-apiserver", cpu=6.0, vital=True)
+    view = add_profile(profile_member(lateness=0.06, etcd=EtcdLoad(0.05, 4), others=(server,)))
+    assert list_culprits(view) == [server.label] and "Do not stop" in find_bottlenecks(view)[THIRD].step
+
+
+def test_pod_that_starts_in_a_busy_cluster_is_no_write_loop():
+    churn = WriteSample(300, Resource("pods", "shop"), 20, 20 * 9000, "pods shop/web", 4)
+    assert not find_bottlenecks(add_profile(profile_member(traffic=Traffic(MIB, 900_000, 300)), writes=churn))
+
+
+def test_failing_disk_is_not_hidden_by_a_client():
+    loop = profile_member(SECOND, traffic=Traffic(MIB, 900_000, 200))
+    failing = profile_member(fsync=0.3, device=STRAINED, traffic=Traffic(60 * MIB))
+    assert list_causes(add_profile(loop, failing, writes=LOOP)) == {
+        SECOND: Cause.WRITE_LOAD,
+        THIRD: Cause.SLOW_DISK,
+    }
+
+
+def test_single_large_list_is_not_sure():
+    once = profile_member(traffic=Traffic(10 * MIB), ranges=(SlowRange(SECRETS, 1, 4000, 30 * MIB),))
+    assert find_bottlenecks(add_profile(once))[THIRD].sure is Sure.UNSURE
+
+
+def test_delay_in_one_direction_is_no_slow_link():
+    assert not find_bottlenecks(add_profile(links=(Link(SECOND, THIRD, 0.06), Link(THIRD, SECOND, 0.001))))
+
+
+def test_leadership_is_not_offered_between_like_disks():
+    disks = (profile_member(one, fsync=0.021 if one == LEADER else 0.019) for one in (LEADER, SECOND, THIRD))
+    assert examine(add_profile(*disks), LEADER, Probe(NOW, took=1)).heir_id is None
+
+
+def test_compaction_on_all_members_is_one_finding_without_a_repair():
+    view = add_profile(
+        *(profile_member(one, traffic=Traffic(compacting=0.7)) for one in (LEADER, SECOND, THIRD))
+    )
+    assert [(one.cause, one.way) for one in find(view, judge(view)) if one.cause] == [
+        (Cause.COMPACTING, None)
+    ]
