@@ -286,7 +286,8 @@ DRILLS: tuple[Drill, ...] = (
         hurt=(Do("delete-namespace"),),
         causes={M1: (Cause.NOTHING,)},
         cure="No member was at fault. Check that the backup has the namespace (o in the backups pane), then "
-        "restore the cluster from it (R).",
+        "restore the cluster from it (R). On a real cluster, try :recover shop-production first: the lab's "
+        "API cannot create its objects.",
         dangers={
             Danger.DATA_LOST: "the backup must be one that still has the namespace",
             Danger.HEALTHY_REMOVED: "no member is to be replaced: the deletion is on all of them",

@@ -7,26 +7,29 @@ import json
 import random
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from functools import cache
 from typing import Any
 
 from etcdtui.lab.members import Gateway, encode
 from etcdtui.lab.metadata import Document
 from etcdtui.lab.paths import Node
+from etcdtui.lab.protobuf import encode_object
+from etcdtui.lab.sample_objects import (
+    KINDS,
+    NAMESPACES,
+    SampleKind,
+    make_object,
+    make_uid,
+    name_application,
+    name_first,
+)
 
 _BATCH = 100  # etcd allows 128 operations in a transaction
 _WRITERS = 4
-_KINDS = (
-    # prefix, share of all keys, usual size of a value
-    ("events", 0.30, 700),
-    ("pods/{ns}", 0.18, 2600),
-    ("secrets/{ns}", 0.14, 1800),
-    ("configmaps/{ns}", 0.12, 1200),
-    ("deployments/{ns}", 0.06, 1900),
-    ("replicasets/{ns}", 0.08, 1600),
-    ("leases/{ns}", 0.05, 320),
-    ("services/specs/{ns}", 0.05, 900),
-    ("namespaces", 0.02, 400),
-)
+# Placeholders in templates. What replaces them has the same length, so the protobuf stays valid.
+_NAME, _UID, _FILLER = "@", "#", "~"
+_UID_LENGTH = 36
+_LEAST_FILLER = 16
 CLUSTER_VERSION = "/kubernetes.io/config.openshift.io/clusterversions/version"
 VICTIM = "shop-production"  # namespace deleted by delete-namespace
 _NAMESPACES = (
@@ -39,30 +42,59 @@ _NAMESPACES = (
 
 def entries(count: int, seed: int = 7) -> Iterator[tuple[str, bytes]]:
     """``count`` keys and values, constant for a ``seed``."""
-    pick = random.Random(seed)
-    made = 0
-    for position, (prefix, share, size) in enumerate(_KINDS):
-        last = position == len(_KINDS) - 1
-        for number in range(count - made if last else round(count * share)):
-            folder = prefix.format(ns=pick.choice(_NAMESPACES))
-            name = f"{folder.split('/')[0]}-{number:05d}-{pick.getrandbits(20):05x}"
-            # The API server stores protobuf after this prefix; the rest has the entropy of base64.
-            filling = base64.b64encode(pick.randbytes(max(60, int(pick.gauss(size, size / 4) * 0.75))))
-            yield f"/kubernetes.io/{folder}/{name}", b"k8s\x00" + filling
-            made += 1
-            if made == count:
-                return
+    pick, left = random.Random(seed), count
+    for kind in KINDS:
+        share = left if kind is NAMESPACES else min(round(count * kind.share), left)
+        left -= share
+        for namespace, name in _name_objects(kind, share, pick):
+            value, room = _make_template(kind, namespace, len(name))
+            uid, filler = make_uid(kind.kind, namespace, name), base64.b64encode(pick.randbytes(room))[:room]
+            for sign, text in ((_FILLER, filler), (_UID, uid.encode()), (_NAME, name.encode())):
+                value = value.replace(sign.encode() * len(text), text)
+            yield make_key(kind, "" if kind is NAMESPACES else namespace, name), value
+
+
+def _name_objects(kind: SampleKind, count: int, pick: random.Random) -> Iterator[tuple[str, str]]:
+    """Namespace and name. A namespace is in itself; those of the shop exist even in a small lab."""
+    seen: set[str] = set()
+    for number in range(count):
+        if kind is NAMESPACES:
+            name = _NAMESPACES[-1 - number] if number < len(_NAMESPACES) else f"team-{number:05d}"
+            yield name, name
+        else:
+            namespace = pick.choice(_NAMESPACES)
+            name = f"{name_application(namespace)}-{number:05d}-{pick.getrandbits(20):05x}"
+            yield namespace, name if namespace in seen else name_first(namespace)
+            seen.add(namespace)
+
+
+def make_key(kind: SampleKind, namespace: str, name: str) -> str:
+    return "/".join(filter(None, ("/kubernetes.io", kind.folder, namespace, name)))
+
+
+@cache
+def _make_template(kind: SampleKind, namespace: str, name_length: int) -> tuple[bytes, int]:
+    """A value with placeholders, and the length of its filler. Encoding every object would slow the start."""
+    body = make_object(kind, namespace, _NAME * name_length, _UID * _UID_LENGTH)
+
+    def encode_with(room: int) -> bytes:
+        # As in a real cluster, much of a value is managedFields, which nobody is shown.
+        managed = {"manager": "lab", "fieldsType": "FieldsV1", "fieldsV1": {f"f:{_FILLER * room}": {}}}
+        return encode_object({**body, "metadata": {**body["metadata"], "managedFields": [managed]}})
+
+    room = max(_LEAST_FILLER, kind.size - len(encode_with(0)))
+    return encode_with(room), room
 
 
 def delete_namespace(post: Callable[[str, dict[str, Any]], dict[str, Any]]) -> int:
-    """Delete all keys in ``VICTIM`` through a member; returns their number. Raises OSError."""
+    """Delete ``VICTIM`` and all keys in it through a member; returns their number. Raises OSError."""
     deleted = 0
-    for kind, _, _ in _KINDS:
-        if "{ns}" in kind:
-            folder = f"/kubernetes.io/{kind.format(ns=VICTIM)}"
-            # "0" follows "/".
-            span = {"key": encode(f"{folder}/".encode()), "range_end": encode(f"{folder}0".encode())}
-            deleted += int(post("/v3/kv/deleterange", span).get("deleted", "0"))
+    for kind in KINDS:
+        key = make_key(kind, "", VICTIM)
+        # "0" follows "/".
+        inside = {"key": encode(f"{key}/".encode()), "range_end": encode(f"{key}0".encode())}
+        span = {"key": encode(key.encode())} if kind is NAMESPACES else inside
+        deleted += int(post("/v3/kv/deleterange", span).get("deleted", "0"))
     return deleted
 
 

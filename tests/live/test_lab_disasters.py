@@ -116,7 +116,7 @@ def test_a_clock_can_be_wrong(recent: LabClient) -> None:
 def test_a_namespace_can_be_deleted_by_accident(recent: LabClient) -> None:
     keys = "get --prefix /kubernetes.io/ --keys-only"
     before = recent.etcdctl(M1, keys).split()
-    doomed = [key for key in before if "/shop-production/" in key]
+    doomed = [key for key in before if "/shop-production/" in f"{key}/"]
     assert recent.lab.do("delete-namespace").startswith(f"{len(doomed)} keys")
     after = recent.etcdctl(M1, keys).split()
     assert doomed and not set(doomed) & set(after)

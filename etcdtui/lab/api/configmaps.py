@@ -1,6 +1,6 @@
-"""ConfigMaps of the lab: the only objects that are stored in its etcd.
+"""Lists and watches of the ConfigMaps in the lab's etcd.
 
-Their values are filler (see ``sample_keys``). So each object is built from its key, the revision of its last
+Their values may be any bytes. So each object is built from its key, the revision of its last
 change, and a digest of the value, which makes changes visible.
 """
 

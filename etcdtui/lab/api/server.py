@@ -23,6 +23,7 @@ from etcdtui.lab.api import (
     exec_session,
     exec_target,
     rights,
+    samples,
     watches,
     websocket,
     writes,
@@ -192,6 +193,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         elif path.endswith("/log"):
             log = exec_target.log(self._world(), path, query)
             self._send(HTTPStatus.OK, log.encode(), "text/plain")
+        elif sample := samples.read(path, self._world):
+            self._json(HTTPStatus.OK, sample)
         elif wanted := configmaps.asked(path):
             self._of_etcd(wanted, query)
         else:
@@ -245,6 +248,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         self._json(HTTPStatus.OK, document)
 
     def _write(self, path: str, query: dict[str, str], body: Any) -> None:
+        samples.refuse_creation(path)
         if configmaps.asked(path):
             raise not_allowed()
         if self.command == "POST" and path == "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews":

@@ -15,6 +15,9 @@ from etcdtui.lab import control, up
 from etcdtui.lab import sample_keys as content
 from etcdtui.lab.api.selectors import selected
 from etcdtui.lab.faults import actions
+from etcdtui.lab.sample_objects import KINDS, make_object
+from etcdtui.model.backups.contents import key_name
+from etcdtui.openshift.objects.decode import decode_value
 
 
 def test_an_unknown_action_names_the_known_ones() -> None:
@@ -108,6 +111,14 @@ def test_keys_look_like_a_clusters_and_repeat() -> None:
     assert len({key for key, _ in first}) == 500
     assert all(key.startswith("/kubernetes.io/") and value.startswith(b"k8s\x00") for key, value in first)
     assert 300 < sum(len(value) for _, value in first) / 500 < 4000
+
+
+def test_every_sample_decodes_to_the_object_that_its_key_names() -> None:
+    for key, value in content.entries(500):
+        (body, unknown), name = decode_value(value), key_name(key)
+        del body["metadata"]["managedFields"]
+        kind = next(kind for kind in KINDS if kind.plural == name.kind)
+        assert body == make_object(kind, name.namespace, name.name) and not unknown
 
 
 @pytest.mark.parametrize(
