@@ -111,6 +111,20 @@ BACKUP = [
     _key(*_COMPARE, show=True),
     _key(*_FIND, show=True),
 ]
+RECOVER = [
+    _key("r", "recover", "Recover…", "Recover this, or what is marked; shows the plan first", show=True),
+    _key("n", "recover_namespace", "Namespace…", "Recover its namespace; shows the plan first", show=True),
+]
+COMPARISON = [
+    _key("space", "mark", "Mark", "Mark it for recovery, or unmark it", show=True),
+    _key("a", "all", "All", "All differences, or only what was removed"),
+    _key("o", "find", "Backups", "Find the backups that hold this object"),
+]
+OBJECT = [
+    _key("d", "difference", "Difference", "Its difference, or the whole object again", show=True),
+    _key("s", "secrets", "Secrets", "Show its secret values, or mask them again", show=True),
+    _key("o", "find", "Backups", "Find the backups that hold this object"),
+]
 FILTER = _key("slash", "filter", "Filter", "Show only what contains a word", show=True, shown_as="/")
 STEP_BACK = Binding("escape,q", "step_back", "Back", show=True, key_display="esc", tooltip="One step back")
 BACK_ESC = Binding("escape", "app.back", "Back", show=True, key_display="esc", tooltip="Back")
@@ -119,6 +133,7 @@ STOP = _key("x", "stop", "Stop", "Stop what is being read in the background", sh
 
 RESTORE = [
     _key("enter", "go_on", "Backup…", "Choose a backup to restore", show=True, shown_as="⏎"),
+    _key("c", "deleted", "Recover…", "List what was deleted since the last backup, to recover it", show=True),
     _key("s", "start", "Start…", "Diagnose the member, to start or repair it", show=True),
     _key("X", "replace", "Replace…", "Plan the replacement of the member", show=True),
     _key("Q", "quorum", "Quorum…", "Plan a quorum restore, which needs no backup", show=True),

@@ -62,6 +62,10 @@ COMMANDS = (
         changes_cluster=True,
     ),
     Command(
+        "recover", "recover", "Recover a deleted namespace; shows the plan first", changes_cluster=True,
+        takes="shop",
+    ),
+    Command(
         "maintenance", "maintenance", "Can this node be rebooted now?", "m", aliases=("reboot", "drain"),
     ),
     Command(
@@ -115,7 +119,7 @@ COMMANDS = (
 )  # fmt: skip
 
 
-CHANGING = frozenset(one.action for one in COMMANDS if one.changes_cluster) | {"bring"}
+CHANGING = frozenset(one.action for one in COMMANDS if one.changes_cluster) | {"bring", "recover_namespace"}
 """Actions that read-only mode disables."""
 
 # Similarity required between a typing mistake and a suggestion; higher if the command changes the cluster.

@@ -56,6 +56,15 @@ class FindWanted(Message):
 
 
 @dataclass
+class ObjectChosen(Message):
+    """Show the object with this key. It is compared with ``after``, or with the cluster if that is None."""
+
+    key: str
+    before: Backup
+    after: Backup | None = None
+
+
+@dataclass
 class TroubleChosen(Message):
     """Show in full why a location cannot be listed."""
 

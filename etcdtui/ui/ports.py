@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from etcdtui.model.space import Space
     from etcdtui.monitoring.command_log import CommandRecord
     from etcdtui.procedures.backup.inspect import LiveKeys
+    from etcdtui.procedures.engine.procedure import KubernetesApi
     from etcdtui.procedures.journal.reader import RunRecord
     from etcdtui.procedures.planning import PlanRequest
     from etcdtui.procedures.replace.guard_debt import GuardReminder
@@ -33,7 +34,7 @@ FindFindings = Callable[[ClusterView, ClusterHealth], tuple[Finding, ...]]
 
 class ClusterPort(Protocol):
     """One cluster. Only ``canonical_health``, ``examine``, ``profile``, ``read_audit``,
-    ``trust``, ``close``, ``measure_space`` and iterating over keys may block."""
+    ``trust``, ``close``, ``measure_space``, ``objects`` and iterating over keys may block."""
 
     @property
     def name(self) -> str: ...
@@ -61,6 +62,9 @@ class ClusterPort(Protocol):
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool], /
     ) -> AbstractContextManager[LiveKeys]:
         """The keys of the running cluster. Blocks."""
+
+    def objects(self) -> KubernetesApi:
+        """The Kubernetes API, logged in. Blocks; raises ConfigError where none is configured."""
 
     def measure_space(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool], /

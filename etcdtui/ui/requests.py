@@ -104,3 +104,15 @@ def restore_quorum(looked: Survey) -> PlanRequest:
     from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 
     return QuorumRequest(looked)
+
+
+def recover(stamp: str, namespace: str = "", keys: tuple[str, ...] = ()) -> PlanRequest:
+    from etcdtui.procedures.recover.plan import RecoverRequest
+
+    return RecoverRequest(stamp, namespace, keys)
+
+
+def recover_newest(namespace: str) -> PlanRequest:
+    from etcdtui.procedures.recover.newest_backup import NewestRequest
+
+    return NewestRequest(namespace)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 import struct
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import BinaryIO
 
@@ -39,9 +39,20 @@ def write(path: Path, keys: int, size: int) -> int:
 
     The digest at its end is left wrong: it would take as long as the check that is to be measured.
     """
+    return _write_pages(path, _pages(keys, size))
+
+
+def write_values(path: Path, values: Mapping[str, bytes]) -> None:
+    """Write a snapshot with these keys and values, each written once. Its digest is wrong, too."""
+    named = enumerate(values.items())
+    entries = (_entry(number, len(value), key.encode(), value) for number, (key, value) in named)
+    _write_pages(path, ([entry] for entry in entries))
+
+
+def _write_pages(path: Path, pages: Iterator[list[Entry]]) -> int:
     with path.open("wb") as file:
         number, level = 2, []
-        for page in _pages(keys, size):
+        for page in pages:
             level.append((page[0][0], number))
             number = _leaf(file, number, page)
         while len(level) > 1:
@@ -76,9 +87,9 @@ def _pages(keys: int, size: int) -> Iterator[list[Entry]]:
     yield page
 
 
-def _entry(number: int, size: int) -> Entry:
+def _entry(number: int, size: int, key: bytes = b"", value: bytes = b"") -> Entry:
     """A revision, and the KeyValue of a key that was written once."""
-    key = b"/kubernetes.io/configmaps/namespace-%02d/name-%07d" % (number % 97, number)
+    key = key or b"/kubernetes.io/configmaps/namespace-%02d/name-%07d" % (number % 97, number)
     revision = number + 2
     told = b"\x0a%c%s\x10%s\x18%s\x20\x01\x2a%s" % (
         len(key),
@@ -87,7 +98,7 @@ def _entry(number: int, size: int) -> Entry:
         _varint(revision),
         _varint(size),
     )
-    return revision.to_bytes(8, "big") + b"_" + bytes(8), told, len(told) + size
+    return revision.to_bytes(8, "big") + b"_" + bytes(8), told + value, len(told) + size
 
 
 def _varint(value: int) -> bytes:

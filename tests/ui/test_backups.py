@@ -403,7 +403,7 @@ async def test_groups_objects_filter_and_back(view: ClusterView) -> None:
         assert "~ changed" in it.text and "web" in it.text
         await it.press("y")
         assert it.app.clipboard == WEB
-        await it.press("enter")
+        await it.press("o")
         assert it.screen_name == "SearchScreen", "where else is it?"
         await it.until(lambda: "in 3 of 3 backups" in it.text)
         await it.press("escape", "escape")

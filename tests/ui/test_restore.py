@@ -11,7 +11,7 @@ import fakes
 import pytest
 from driving import Driven, driven
 from frames import assert_frame
-from shelf import ShelfCluster
+from shelf import ShelfCluster, shelves
 
 from etcdtui.errors import NotAllowed, Unreachable
 from etcdtui.model.advice.surviving_data import Position, Survivor
@@ -171,7 +171,15 @@ async def test_the_answer_comes_first_then_what_to_do_instead_then_what_a_backup
         await advised(it)
         said = " ".join(it.text.split())
         answer = said.index("NO. etcd is healthy. A restore would lose 100 revisions")
-        assert answer < said.index("→ If something was deleted") < said.index("you lose")
+        assert answer < said.index("c If something was deleted") < said.index("you lose")
+
+
+async def test_the_advice_for_a_healthy_cluster_leads_to_what_was_deleted(tmp_path: Path) -> None:
+    cluster = ShelfCluster(shelves(tmp_path))
+    async with driven(cluster=cluster, procedures=fakes.FakeProcedures(found=healthy())) as it:
+        await advised(it)
+        await it.press("c")
+        await it.until(lambda: it.screen_name == "CompareScreen" and "r Recover…" in it.text)
 
 
 async def test_the_whole_advice_is_copied() -> None:

@@ -39,6 +39,7 @@ class Need(StrEnum):
 class AlternativeKind(StrEnum):
     """Alternatives to restoring a backup."""
 
+    RECOVER = "recover"  # create deleted objects again, through the API
     REPLACE = "replace"  # replace one member
     START = "start"  # open the diagnosis of a member that still has its data
     QUORUM = "quorum restore"
@@ -59,6 +60,13 @@ class Alternative:
     @property
     def sentence(self) -> str:
         return f"{self.title}. {self.reason}".rstrip()
+
+
+RECOVER_DELETED: Final = Alternative(
+    "If something was deleted, recover only that",
+    "Nothing else changes: etcdtui recover BACKUP -n NAMESPACE",
+    AlternativeKind.RECOVER,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,7 +149,7 @@ def _answer(
         how = WriteKey.REPAIR.to(f"end the alarm {NOSPACE}", view.read_only, on=full[0].member.label)
         ways.append(Alternative("Free space in the database", how))
     if any(one.comparable for one in gaps):
-        ways.append(Alternative("If something was deleted, compare a backup with the cluster first"))
+        ways.append(RECOVER_DELETED)
     return Need.NO, f"{state}. {_would_lose(view, gaps)}", tuple(ways)
 
 

@@ -24,6 +24,7 @@ from etcdtui.model.backups.locations import HERE, Backup, BackupCopy
 from etcdtui.model.backups.manifest import Manifest
 from etcdtui.model.backups.manifest_check import NAME, resources_against, snapshot_against
 from etcdtui.model.backups.verification import Check, Outcome, Proof, ResourcesProof
+from etcdtui.model.cluster.backup_inventory import foreign_to
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.procedures.backup.manifests import correct, refute
@@ -94,6 +95,13 @@ def copy_here(backup: Backup) -> BackupCopy | None:
     """The local copy with a readable snapshot, if there is one."""
     there = [c for c in backup.copies if c.place == HERE and c.set.snapshot is not None and not c.encrypted]
     return next((c for c in there if c.proven), there[0] if there else None)
+
+
+def list_own_here(view: ClusterView) -> list[Backup]:
+    """Complete backups on this machine that are not of another cluster, newest first."""
+    return [
+        one for one in view.known_backups if one.complete and copy_here(one) and not foreign_to(view, one)
+    ]
 
 
 def snapshot_here(backup: Backup) -> Path:

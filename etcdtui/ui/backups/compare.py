@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import ClassVar
+from collections.abc import Callable, Sequence, Set
+from typing import ClassVar, TypeVar
 
 from textual import on
 from textual.app import ComposeResult
@@ -12,15 +12,18 @@ from textual.widgets import Input
 
 from etcdtui.model.backups.contents import key_name
 from etcdtui.model.backups.diff import Difference, Differences, Group, What, filtered, groups
+from etcdtui.model.backups.locations import Backup
 from etcdtui.procedures.backup.inspect import ReadProgress
-from etcdtui.text import clean, grouped
+from etcdtui.text import clean, grouped, listed
 from etcdtui.ui import bindings as keys
-from etcdtui.ui.backups.reading_page import BackgroundTask, ReadingPage
-from etcdtui.ui.messages import FindWanted
+from etcdtui.ui.backups.reading_page import BackgroundTask
+from etcdtui.ui.backups.recovering_page import RecoveringPage, Selection
+from etcdtui.ui.backups.symbols import when
+from etcdtui.ui.messages import FindWanted, ObjectChosen
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, muted, wrap
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.table import Column, Table
+from etcdtui.ui.widgets.table import CURSOR, Column, Table
 
 SIGNS = {
     What.ADDED: ("+", "added", Role.GOOD),
@@ -28,14 +31,34 @@ SIGNS = {
     What.REMOVED: ("−", "removed", Role.WARN),
 }
 CLUSTER_WIDE = "(none)"  # for resources without a namespace
+MOST_NAMED = 3  # deleted namespaces
+
+T = TypeVar("T")
 
 
-class GroupTable(Table[Group]):
+class MarkedTable(Table[T]):
+    """``marked`` has the row keys of the rows with a mark."""
+
+    marked: Set[str] = frozenset()
+
+    @property
+    def lead_in(self) -> int:
+        return CURSOR + 1 if self.marked else CURSOR
+
+    def sign_of(self, row: T) -> Span:
+        return ("✓", Role.KEY) if self.row_key(row) in self.marked else (" ", Role.PLAIN)
+
+    def show_marks(self, marked: Set[str]) -> None:
+        self.marked = marked
+        self.reformat()
+
+
+class GroupTable(MarkedTable[Group]):
     """Number of differing objects by namespace and kind."""
 
     def __init__(self) -> None:
         columns: list[Column[Group]] = [
-            Column("NAMESPACE", _namespace, lambda g: g.namespace, least=10, most=63, comfort=24),
+            Column("NAMESPACE", _namespace, lambda g: g.namespace, least=10, most=83, comfort=24),
             Column(
                 "KIND", lambda g: (clean(g.kind, 200) or "–", Role.PLAIN), lambda g: g.kind, least=16, most=80
             ),
@@ -46,10 +69,10 @@ class GroupTable(Table[Group]):
         super().__init__(columns, id="groups", empty="Nothing differs.")
 
     def row_key(self, row: Group) -> str:
-        return f"{row.namespace}\0{row.kind}"
+        return "\0".join(_pair(row))
 
 
-class ObjectTable(Table[Difference]):
+class ObjectTable(MarkedTable[Difference]):
     """The objects of one group, with the revisions of their last changes."""
 
     def __init__(self) -> None:
@@ -72,11 +95,14 @@ class ObjectTable(Table[Difference]):
         return row.change.key
 
 
-class CompareScreen(ReadingPage):
-    """Starts the comparison when opened. Enter opens a group, and searches for an object in all backups."""
+class CompareScreen(RecoveringPage):
+    """Starts the comparison when opened; without ``after``, with the cluster. Enter opens a group or an
+    object. Objects are recovered from ``before``."""
 
     AUTO_FOCUS = "#groups"
     BINDINGS: ClassVar[list[BindingType]] = [
+        *keys.RECOVER,
+        *keys.COMPARISON,
         keys.FILTER,
         keys.STOP,
         keys.STEP_BACK,
@@ -86,11 +112,20 @@ class CompareScreen(ReadingPage):
     ]
 
     def __init__(
-        self, before: str, after: str, call: Callable[[ReadProgress], Differences], note: str = ""
+        self,
+        before: Backup,
+        after: Backup | None,
+        call: Callable[[ReadProgress], Differences],
+        note: str = "",
+        *,
+        only_removed: bool = False,
     ) -> None:
         super().__init__()
         self._note = note
-        self._title: Line = (("Compare  ", Role.STRONG), (f"{before} → {after}", Role.PLAIN))
+        self._before, self._after, self._only_removed = before, after, only_removed
+        self._removed: dict[tuple[str, str], list[Difference]] = {}  # of the listed ones, by group
+        self._marked: dict[str, Difference] = {}
+        self._deleted: Sequence[str] = ()  # namespaces
         self._call = call
         self._work: BackgroundTask[Differences] | None = None
         self._group: Group | None = None
@@ -105,12 +140,53 @@ class CompareScreen(ReadingPage):
 
     def on_mount(self) -> None:
         self.filter_input.display = self.objects.display = False
-        self.title_bar.set_line(self._title)
+        after = when(self._after) if self._after else f"{clean(self.app.cluster.name, 60)} as it is now"
+        self.title_bar.set_line((("Compare  ", Role.STRONG), (f"{when(self._before)} → {after}", Role.PLAIN)))
         self._work = self.read(self._call, "compare")
         self.show()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        return not self.reading if action == "filter" else super().check_action(action, parameters)
+        match action:
+            case "filter" | "all":
+                return not self.reading
+            case "mark":
+                return bool(self._find_recoverable()) and not self.app.refuses("recover")
+            case "find":
+                return self._object is not None
+        return super().check_action(action, parameters)
+
+    def find_selection(self) -> Selection | None:
+        row = self._table.current
+        if row is None:
+            return None
+        chosen = list(self._marked) or [one.change.key for one in self._find_recoverable()]
+        return Selection(self._before, row.namespace, chosen)
+
+    def _find_recoverable(self) -> Sequence[Difference]:
+        """The object under the cursor if the backup has it, or the removed objects of that group."""
+        if self._group is None:
+            return self._removed.get(_pair(self.groups.current), ()) if self.groups.current else ()
+        return (self._object,) if self._object is not None and self._object.change.before else ()
+
+    def action_mark(self) -> None:
+        here = {one.change.key: one for one in self._find_recoverable()}
+        if here.keys() <= self._marked.keys():
+            self._marked = {key: one for key, one in self._marked.items() if key not in here}
+        else:
+            self._marked |= here
+        self.objects.show_marks(set(self._marked))
+        self.groups.show_marks({"\0".join(one.group) for one in self._marked.values()})
+        self.said.set_builder(self._summary)
+        self._table.action_step(1)
+        self.refresh_bindings()
+
+    def action_all(self) -> None:
+        self._only_removed = not self._only_removed
+        self.show()
+
+    def action_find(self) -> None:
+        if self._object is not None:
+            self.app.post_message(FindWanted(self._object.change.key))
 
     def action_filter(self) -> None:
         self.filter_input.display = True
@@ -127,11 +203,7 @@ class CompareScreen(ReadingPage):
             self.app.pop_screen()
 
     def action_copy(self) -> None:
-        text = self._table.current_text()
-        current = self.objects.current
-        if self._group is not None and current is not None:
-            text = clean(current.change.key, 4000)
-        copy_text(self, text)
+        copy_text(self, clean(self._object.change.key, 4000) if self._object else self._table.current_text())
 
     @on(Input.Changed)
     def _typed(self, event: Input.Changed) -> None:
@@ -151,8 +223,12 @@ class CompareScreen(ReadingPage):
         event.stop()
         if self._group is None:
             self._enter(self.groups.current)
-        elif self.objects.current is not None:
-            self.app.post_message(FindWanted(self.objects.current.change.key))
+        elif self._object is not None:
+            self.app.post_message(ObjectChosen(self._object.change.key, self._before, self._after))
+
+    @property
+    def _object(self) -> Difference | None:
+        return None if self._group is None else self.objects.current
 
     @property
     def _table(self) -> Table[Group] | Table[Difference]:
@@ -168,16 +244,27 @@ class CompareScreen(ReadingPage):
     def show(self) -> None:
         result = self._work.result if self._work else None
         found = filtered(result.found if result else (), self.filter_input.value)
+        removed = [one for one in found if one.what is What.REMOVED]
+        found = removed if self._only_removed else found
+        self._removed = {}
+        for one in removed:
+            self._removed.setdefault(one.group, []).append(one)
+        self._deleted = [namespace for namespace, kind in self._removed if kind == "namespaces"]
         self.groups.empty = "" if result is None else self._nothing()
-        self.groups.set_rows(groups(found))
+        self.groups.set_rows(
+            sorted(groups(found), key=lambda g: (g.namespace, "namespaces") not in self._removed)
+        )
         if self._group is not None:
             self.objects.empty = self._nothing()
             self.objects.set_rows([one for one in found if one.group == _pair(self._group)])
         self.said.set_builder(self._summary)
+        self.refresh_bindings()
 
     def _nothing(self) -> str:
         words = self.filter_input.value.strip()
-        return f"No difference contains {words!r}. esc shows all." if words else "Nothing differs."
+        if words:
+            return f"No difference contains {words!r}. esc shows all."
+        return "Nothing was removed." if self._only_removed else "Nothing differs."
 
     def _summary(self, width: int) -> list[Line]:
         work = self._work
@@ -195,12 +282,36 @@ class CompareScreen(ReadingPage):
             lines.append(muted(f"The cluster as of revision {grouped(work.result.revision)}, by its keys."))
         if self._note:
             lines.append(muted(self._note))
+        if self._only_removed:
+            lines.append(
+                (("Only what was removed is listed. ", Role.MUTED), ("a", Role.KEY), (": all", Role.MUTED))
+            )
+        if self._deleted and self._group is None:
+            how = (
+                ()
+                if self.app.refuses("recover")
+                else (("  n", Role.KEY), (" on its row recovers it", Role.PLAIN))
+            )
+            lines.append((*_name_deleted(self._deleted), *how))
+        if self._marked:
+            lines.append(
+                (("✓ ", Role.KEY), (f"{grouped(len(self._marked))} marked for recovery", Role.PLAIN))
+            )
         if self._group is not None:
             place, kind = _namespace(self._group)[0], clean(self._group.kind, 200) or "–"
             lines.append(
-                ((f"{place} · {kind}", Role.STRONG), ("  enter: in which backups it is", Role.MUTED))
+                (
+                    (f"{place} · {kind}", Role.STRONG),
+                    ("  enter: the object · o: in which backups it is", Role.MUTED),
+                )
             )
         return [part for line in lines for part in wrap(line, width)]
+
+
+def _name_deleted(namespaces: Sequence[str]) -> Line:
+    more = len(namespaces) - MOST_NAMED
+    names = [clean(name, 63) for name in namespaces[:MOST_NAMED]] + [f"{more} more"] * (more > 0)
+    return ((f"▲ Deleted namespace{'s' * (len(namespaces) > 1)}: {listed(names)}", Role.WARN),)
 
 
 def _pair(group: Group) -> tuple[str, str]:

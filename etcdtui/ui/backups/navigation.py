@@ -10,16 +10,19 @@ from textual import on
 from etcdtui.errors import NotAllowed
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.backup_inventory import download_source
+from etcdtui.refusals import Refusal
 from etcdtui.ui import requests
 from etcdtui.ui.backups.symbols import when
 from etcdtui.ui.base import BaseApp
-from etcdtui.ui.messages import BackupChosen, CompareWanted, FindWanted
+from etcdtui.ui.messages import BackupChosen, CompareWanted, FindWanted, ObjectChosen
 from etcdtui.ui.read_only import HOW
 
 if TYPE_CHECKING:
     from etcdtui.model.backups.diff import Differences
 
 RESTORED = "A restore brings back what is removed here, and takes away what was added or changed since."
+OLDER = "Deleted before this backup? :recover NAMESPACE looks in older ones too."
+DOWNLOAD = "Download one first: :backups, enter on it, then b."
 
 
 class BackupActions(BaseApp):
@@ -75,6 +78,25 @@ class BackupActions(BaseApp):
 
         self.push_screen(SearchScreen(self._known_backups(), words))
 
+    @on(ObjectChosen)
+    def _open_object(self, event: ObjectChosen) -> None:
+        from etcdtui.ui.backups.object_page import ObjectScreen
+
+        self.push_screen(ObjectScreen(event.key, event.before, event.after))
+
+    def action_recover(self, words: str = "") -> None:
+        """Plan the recovery of this namespace; without one, list what was removed since the last backup."""
+        from etcdtui.procedures.backup.inspect import list_own_here
+
+        if words:
+            self.control.plan(partial(requests.recover_newest, words))
+        elif backups := list_own_here(self.cluster.view()):
+            self._compare_with_cluster(backups[0], OLDER, only_removed=True)
+        else:
+            self.tell(
+                NotAllowed("No backup of this cluster is on this machine.", DOWNLOAD, code=Refusal.NO_BACKUP)
+            )
+
     def _known_backups(self) -> tuple[Backup, ...]:
         return self.state.view.known_backups if self.state is not None else ()
 
@@ -83,11 +105,10 @@ class BackupActions(BaseApp):
         from etcdtui.ui.backups.compare import CompareScreen
 
         call = partial(compare, before, after)
-        self.push_screen(CompareScreen(when(before), when(after), call))
+        self.push_screen(CompareScreen(before, after, call))
 
-    def _compare_with_cluster(self, before: Backup, note: str = "") -> None:
+    def _compare_with_cluster(self, before: Backup, note: str = "", *, only_removed: bool = False) -> None:
         from etcdtui.procedures.backup.inspect import ReadProgress, compare_with_live
-        from etcdtui.text import clean
         from etcdtui.ui.backups.compare import CompareScreen
 
         cluster = self.cluster
@@ -95,5 +116,4 @@ class BackupActions(BaseApp):
         def call(look: ReadProgress) -> Differences:
             return compare_with_live(before, cluster.open_contents, look)
 
-        after = f"{clean(cluster.name, 60)} as it is now"
-        self.push_screen(CompareScreen(when(before), after, call, note))
+        self.push_screen(CompareScreen(before, None, call, note, only_removed=only_removed))

@@ -12,12 +12,15 @@ from textual.app import ComposeResult
 from textual.binding import BindingType
 from textual.widgets import Input
 
+from etcdtui.model.backups.contents import key_name
 from etcdtui.model.backups.locations import Backup
 from etcdtui.procedures.backup.inspect import ReadProgress, SearchResult, copy_here, search
 from etcdtui.text import clean, counted, grouped
 from etcdtui.ui import bindings as keys
-from etcdtui.ui.backups.reading_page import BackgroundTask, ReadingPage
+from etcdtui.ui.backups.reading_page import BackgroundTask
+from etcdtui.ui.backups.recovering_page import RecoveringPage, Selection
 from etcdtui.ui.backups.symbols import key_of, when
+from etcdtui.ui.messages import ObjectChosen
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, muted, plain
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
@@ -29,13 +32,14 @@ HOW = "A kind and a name (deployment prod/web, ns prod, node master-0), or a who
 @dataclass(frozen=True, slots=True)
 class Row:
     """One match, or a backup's status; a backup may have several rows.
-    ``revision`` is None without a match."""
+    ``revision`` is None and ``key`` empty without a match."""
 
     backup: Backup
     number: int
     words: str
     role: Role
     revision: int | None = None
+    key: str = ""
 
 
 class FoundTable(Table[Row]):
@@ -51,10 +55,11 @@ class FoundTable(Table[Row]):
         return f"{key_of(row.backup)}\0{row.number}"
 
 
-class SearchScreen(ReadingPage):
-    """Searches at once if opened with words, and whenever words are entered."""
+class SearchScreen(RecoveringPage):
+    """Searches at once if opened with words, and whenever words are entered. Enter shows an object."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
+        *keys.RECOVER,
         keys.CHANGE,
         keys.STOP,
         keys.BACK_ESC,
@@ -70,6 +75,7 @@ class SearchScreen(ReadingPage):
         self._words = words.strip()
         self._work: BackgroundTask[None] | None = None
         self._told: dict[str, SearchResult] = {}  # filled by the search thread; replaced for every search
+        self._pointed = False  # whether the cursor was put on the newest match
         self.said = Bar(classes="said", most=4)
         self.asked = Input(self._words, compact=True, placeholder="deployment prod/web")
         self.table = FoundTable()
@@ -88,6 +94,17 @@ class SearchScreen(ReadingPage):
         row = self.table.current
         copy_text(self, row.words if row else "")
 
+    def find_selection(self) -> Selection | None:
+        row = self.table.current
+        return Selection(row.backup, key_name(row.key).namespace, (row.key,)) if row and row.key else None
+
+    @on(Table.Chosen)
+    def _chosen(self, event: Table.Chosen) -> None:
+        event.stop()
+        row = self.table.current
+        if row is not None and row.key:
+            self.app.post_message(ObjectChosen(row.key, row.backup))
+
     def action_change(self) -> None:
         self.asked.display = True
         self.set_focus(self.asked)
@@ -105,7 +122,7 @@ class SearchScreen(ReadingPage):
 
     def _search(self) -> None:
         self.action_stop()
-        self._told = {}
+        self._told, self._pointed = {}, False
         self._work = self.read(partial(self._look, self._words, self._told), "search")
         self.set_focus(self.table)
         self.show_progress()
@@ -121,7 +138,10 @@ class SearchScreen(ReadingPage):
             self.show()
 
     def show(self) -> None:
-        self.table.set_rows([row for backup in self._backups for row in self._rows(backup)])
+        self.table.set_rows(rows := [row for backup in self._backups for row in self._rows(backup)])
+        if not self._pointed and (first := next((row for row in rows if row.key), None)):
+            self._pointed = True
+            self.table.action_step(self.table.keys.index(self.table.row_key(first)) - self.table.cursor)
         self.said.set_lines(self._summary())
 
     def _rows(self, backup: Backup) -> list[Row]:
@@ -136,7 +156,7 @@ class SearchScreen(ReadingPage):
         if not result.entries:
             return [Row(backup, 0, "– not in it", Role.WARN)]
         return [
-            Row(backup, number, f"✓ {clean(entry.text)}", Role.PLAIN, entry.revision[0])
+            Row(backup, number, f"✓ {clean(entry.text)}", Role.PLAIN, entry.revision[0], entry.text)
             for number, entry in enumerate(result.entries)
         ]
 

@@ -62,6 +62,8 @@ class RestoreScreen(RestorePage):
                 return self._way(AlternativeKind.REPLACE) is not None
             case "start":
                 return self._way(AlternativeKind.START) is not None
+            case "deleted":
+                return self._way(AlternativeKind.RECOVER) is not None
             case "quorum":
                 return self._way(AlternativeKind.QUORUM) is not None
         return True
@@ -81,6 +83,9 @@ class RestoreScreen(RestorePage):
 
         if self.found is not None:
             self.app.push_screen(RestoreBackupScreen(self.found))
+
+    async def action_deleted(self) -> None:
+        await self.app.run_action("app.recover")
 
     def action_replace(self) -> None:
         way = self._way(AlternativeKind.REPLACE)

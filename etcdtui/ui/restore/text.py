@@ -19,6 +19,7 @@ from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, fit, m
 MOST = 4  # backups on the first page; the second one has all
 LOSS = 34  # width of the column before the loss, in cells
 KEYS = {
+    AlternativeKind.RECOVER: "c",
     AlternativeKind.REPLACE: "X",
     AlternativeKind.START: "s",
     AlternativeKind.QUORUM: "Q",

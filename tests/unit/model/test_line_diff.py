@@ -1,0 +1,50 @@
+"""The difference between two texts."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from etcdtui.model import line_diff
+from etcdtui.model.line_diff import ALIGNED, Sign, diff_lines
+
+
+def test_equal_texts_have_no_difference() -> None:
+    assert diff_lines(["a: 1"], ["a: 1"]) == []
+
+
+def test_a_change_is_shown_with_the_lines_that_it_is_nested_in() -> None:
+    before = ["kind: Pod", "spec:", "  containers:", "  - name: web", *(f"    f{n}: 1" for n in range(9))]
+    found = diff_lines(before, [*before[:-1], "    f8: 2"])
+    assert [f"{sign}{text}" for sign, text in found] == [
+        " spec:",
+        "   containers:",
+        "   - name: web",
+        "…",
+        "     f6: 1",
+        "     f7: 1",
+        "-    f8: 1",
+        "+    f8: 2",
+    ]
+
+
+@pytest.mark.parametrize("aligned", [0, ALIGNED])
+def test_both_texts_can_be_rebuilt_from_an_unfolded_difference(
+    aligned: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(line_diff, "ALIGNED", aligned)
+    monkeypatch.setattr(line_diff, "CONTEXT", 50)
+    pick = random.Random(1)
+    for _ in range(200):
+        before, after = ([*pick.choices("abcd", k=pick.randrange(20)), end] for end in "xy")
+        found = diff_lines(before, after)
+        assert [text for sign, text in found if sign is not Sign.ADDED] == before
+        assert [text for sign, text in found if sign is not Sign.REMOVED] == after
+
+
+def test_huge_texts_that_differ_everywhere_give_only_their_changes() -> None:
+    before = [f"line {n}" for n in range(40_000)]
+    after = [line if n % 2 else f"other {n}" for n, line in enumerate(before)]
+    signs = [sign for sign, _ in diff_lines(before, after)]
+    assert signs.count(Sign.REMOVED) == signs.count(Sign.ADDED) == 20_000
