@@ -12,7 +12,6 @@ from typing import Any
 import pytest
 import shelf
 from driving import Driven, driven
-from etcdtui.procedures.recover.plan import RecoverRequest
 from frames import assert_frame
 from shelf import NEW, OLD, Keys, ShelfCluster
 
@@ -20,6 +19,7 @@ from etcdtui.errors import ConfigError, NotAllowed, NotFound
 from etcdtui.etcd.snapshot.contents import Entry
 from etcdtui.openshift.objects.encode import encode_value
 from etcdtui.procedures.recover.newest_backup import NewestRequest, find_newest
+from etcdtui.procedures.recover.plan import RecoverRequest
 from etcdtui.refusals import Refusal
 from etcdtui.ui.backups.object_text import MOST_LINES, Version, describe_difference, describe_object
 from etcdtui.ui.messages import ObjectChosen

@@ -274,7 +274,7 @@ async def test_a_backup_is_compared_with_the_cluster_and_its_details_are_a_key_a
         await it.press("enter", "d")
         await it.until(lambda: it.screen_name == "BackupScreen")
         await it.press("escape", "c")
-        await it.until(lambda: it.screen_name == "CompareScreen" and cluster.calls[-1] == "live keys")
+        await it.until(lambda: it.screen_name == "CompareScreen" and "→ prod as it is now" in it.text)
         await it.press("escape")
         assert it.screen_name == "RestoreBackupScreen"
         await it.press("G", "c")

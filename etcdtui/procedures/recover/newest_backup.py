@@ -5,9 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
-from etcdtui.procedures.recover.fates import is_deleting
-from etcdtui.procedures.recover.plan import KIND, RecoverRequest
-
 from etcdtui.errors import NotAllowed
 from etcdtui.model.backups.contents import KeyName
 from etcdtui.model.backups.locations import Backup
@@ -15,7 +12,9 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup.inspect import ReadProgress, list_own_here
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.planning import PlanContext
+from etcdtui.procedures.recover.fates import is_deleting
 from etcdtui.procedures.recover.object_versions import read_backup
+from etcdtui.procedures.recover.plan import KIND, RecoverRequest
 from etcdtui.refusals import Refusal
 from etcdtui.text import clean, counted
 

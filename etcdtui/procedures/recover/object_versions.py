@@ -5,15 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from etcdtui.procedures.recover.bodies import refer_to
-from etcdtui.procedures.recover.live_objects import LiveObjects
-
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.backups.contents import KeyName, key_name
 from etcdtui.model.backups.locations import Backup
 from etcdtui.openshift.objects.backup_objects import StoredObject, read_objects
 from etcdtui.procedures.backup.inspect import ReadProgress, copy_here, snapshot_here
 from etcdtui.procedures.engine.procedure import KubernetesApi
+from etcdtui.procedures.recover.bodies import refer_to
+from etcdtui.procedures.recover.live_objects import LiveObjects
 
 
 def read_stored(backup: Backup, key: str, look: ReadProgress) -> StoredObject | None:
