@@ -29,6 +29,7 @@ COMMANDS: Mapping[str, tuple[str, str]] = {
     "prune": ("backup.backups", "remove old backups by your rules"),
     "verify": ("backup.verify", "verify the files of a backup byte by byte"),
     "space": ("space", "what fills the database, or a backup"),
+    "extract": ("extract", "objects of a backup, as YAML or JSON"),
     "maintenance": ("maintenance", "may this node go down now?"),
     "fetch": ("backup.fetch", "bring a backup back from a store"),
     "rehearse": ("backup.rehearse", "restore a backup into a throw-away etcd, and compare"),

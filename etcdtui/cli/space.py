@@ -7,21 +7,18 @@ import json
 import sys
 import time
 from collections.abc import Iterator
-from contextlib import ExitStack
 from dataclasses import asdict
 from typing import Any
 
 from etcdtui.cli.cluster import backup_folders, cluster_config
 from etcdtui.cli.options import Commands, Shared
 from etcdtui.cli.session import STORES, opened
-from etcdtui.errors import NotAllowed
 from etcdtui.model.space import Space
 from etcdtui.model.space_report import DELETE, SpaceReport
 from etcdtui.monitoring.readiness import places_listed
 from etcdtui.procedures.backup.inspect import ReadProgress
 from etcdtui.procedures.space import add_growth, add_growth_since_last_backup, measure_file, report_cluster
-from etcdtui.refusals import Refusal
-from etcdtui.stores.search import STAMP, find, none_in, open_archive
+from etcdtui.stores.search import open_backup
 from etcdtui.terminal_output import Ticker
 from etcdtui.text import clean
 
@@ -81,25 +78,7 @@ def _make_report(options: argparse.Namespace, look: ReadProgress) -> SpaceReport
 
 def _measure_backup(what: str, options: argparse.Namespace, look: ReadProgress) -> tuple[str, Space]:
     """The snapshot's name and contents."""
-    named = find(what, lambda: backup_folders(options))
-    with ExitStack() as archives:
-        found = [
-            (each, each.snapshot)
-            for one in (named[:1] if STAMP.fullmatch(what) else named)  # of a stamp any copy will do
-            for each in archives.enter_context(open_archive(one))
-            if each.snapshot
-        ]
-        if not found:
-            raise none_in(what)
-        if len(found) > 1:
-            raise NotAllowed(
-                f"{clean(what)} holds {len(found)} backups.",
-                "Name the snapshot of one; unpack an archive for that.",
-                code=Refusal.SEVERAL_BACKUPS,
-            )
-        backup, snapshot = found[0]
-        if backup.refusal:
-            raise backup.refusal
+    with open_backup(what, lambda: backup_folders(options)) as (backup, snapshot):
         return str(backup.shown / snapshot.name), measure_file(snapshot, look)
 
 

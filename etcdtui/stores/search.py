@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from itertools import groupby
 from pathlib import Path
@@ -47,6 +47,15 @@ class Found:
         own = self.backup and (self.backup.snapshot or self.backup.packed)
         name = self.file or (own.name if own else "")
         return self.folder / name if name else None
+
+    def find_resources(self) -> Path | None:
+        """The second file of the backup, also if only its snapshot was named. Raises LocalFault."""
+        backup = self.backup
+        if backup and self.file:
+            with faults(f"{clean(str(self.shown))} cannot be looked at"):
+                beside = _list(self.folder, os.listdir(self.folder))
+            backup = next((each.backup for each in beside if each.snapshot == self.snapshot), None)
+        return self.folder / backup.resources.name if backup and backup.resources else None
 
     @property
     def manifest(self) -> Path | None:
@@ -132,6 +141,30 @@ def open_archive(found: Found) -> Iterator[list[Found]]:
         shown = found.shown / found.file
         inside = _search(top)
         yield [replace(each, shown=shown / each.folder.relative_to(top)) for each in inside]
+
+
+@contextmanager
+def open_backup(what: str, folders: Callable[[], Sequence[Path]]) -> Iterator[tuple[Found, Path]]:
+    """The one backup that ``what`` names, and its snapshot. Raises as ``find`` and ``open_archive``."""
+    named = find(what, folders)
+    with ExitStack() as archives:
+        found = [
+            (each, each.snapshot)
+            for one in (named[:1] if STAMP.fullmatch(what) else named)  # of a stamp any copy will do
+            for each in archives.enter_context(open_archive(one))
+            if each.snapshot
+        ]
+        if not found:
+            raise none_in(what)
+        if len(found) > 1:
+            raise NotAllowed(
+                f"{clean(what)} holds {len(found)} backups.",
+                "Name the snapshot of one; unpack an archive for that.",
+                code=Refusal.SEVERAL_BACKUPS,
+            )
+        if refusal := found[0][0].refusal:
+            raise refusal
+        yield found[0]
 
 
 def _is_of_backup(name: str) -> bool:

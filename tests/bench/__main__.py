@@ -12,6 +12,7 @@ from etcdtui.lab.demo import Lab
 from tests.bench import (
     api_reach,
     both_ways,
+    extract,
     graphs,
     growth,
     noticed,
@@ -27,7 +28,7 @@ from tests.bench import (
 from tests.bench.report import Result, load
 
 LAB = ("refresh", "start", "watched", "graphs", "keys", "noticed")  # parts that need a running control plane
-PARTS = (*LAB, "api", "ways", "crowd", "transfer", "shelf", "proof", "space", "growth")
+PARTS = (*LAB, "api", "ways", "crowd", "transfer", "shelf", "proof", "space", "extract", "growth")
 
 
 def main() -> int:
@@ -80,6 +81,8 @@ def _measure(wanted: Sequence[str], options: argparse.Namespace) -> Iterator[Res
             yield from proof.measure(options.keep or folder / "snapshots", quick)
         if "space" in wanted:
             yield from space.measure(options.keep or folder / "snapshots", quick)
+        if "extract" in wanted:
+            yield from extract.measure(options.keep or folder / "snapshots", quick)
         if "growth" in wanted:
             yield from growth.measure(folder, quick)
 

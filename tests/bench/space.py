@@ -15,7 +15,7 @@ from tests.data.record import found_binaries
 GOAL, MEMORY = 1.5, 300.0  # multiple of the time of verify --contents; MB
 
 
-def _run(*words: str) -> tuple[float, float]:
+def run_program(*words: str) -> tuple[float, float]:
     """Seconds of processor time, and peak memory in MB."""
     silent = [(os.POSIX_SPAWN_OPEN, 1, os.devnull, os.O_WRONLY, 0)]
     argv = [sys.executable, "-m", "etcdtui", *words]
@@ -32,7 +32,7 @@ def measure(folder: Path, quick: bool) -> Iterator[Result]:
     for name in CASES:
         path = make(folder, name, binaries)
         rounds = [
-            (*_run("space", str(path)), _run("verify", "--contents", str(path))[0])
+            (*run_program("space", str(path)), run_program("verify", "--contents", str(path))[0])
             for _ in range(1 if quick else 3)
         ]
         ours, peaks, theirs = zip(*rounds, strict=True)

@@ -1,13 +1,11 @@
 """The client against a genuine API server on the loopback. Needs no container and no node."""
 
-import subprocess
 from contextlib import ExitStack
 from types import SimpleNamespace
 
 import pytest
 
 from etcdtui.errors import Conflict, Forbidden, KubeletSilent, PodMissing, Unreachable
-from etcdtui.lab.hosts.certificates import Authority
 from etcdtui.lab.paths import LOOPBACK, free_ports
 from etcdtui.openshift.api_objects import collect
 from etcdtui.remote.kubernetes.api import Api
@@ -15,9 +13,9 @@ from etcdtui.remote.kubernetes.debug_pod import DebugPod
 from etcdtui.remote.kubernetes.exec import Container
 from etcdtui.remote.kubernetes.pod_runner import PodRunner
 from tests.rig import openshift
-from tests.rig.control_plane import Kubectl, list_api_options, run, write_kubeconfig, write_pki
-from tests.rig.driving import wait
-from tests.rig.layout import ETCD, KUBERNETES, PLAN
+from tests.rig.api_server import start_api_server
+from tests.rig.control_plane import run
+from tests.rig.layout import ETCD, PLAN
 from tests.rig.openshift import make_object
 from tests.waiting import GIVE_UP
 
@@ -29,25 +27,11 @@ MAPS = "/api/v1/namespaces/default/configmaps"
 @pytest.fixture(scope="module")
 def server(tmp_path_factory):
     """With one node, whose kubelet's port is closed."""
-    folder, authority = tmp_path_factory.mktemp("api"), Authority("api")
-    client, peer, port, kubelet = free_ports(4)
-    etcd = f"http://{LOOPBACK}:{client}"
-    write_pki(folder, authority, (LOOPBACK,))
-    kubectl = Kubectl(folder / "kubeconfig")
-    write_kubeconfig(kubectl.kubeconfig, f"https://{LOOPBACK}:{port}", authority, "admin", "system:masters")
-    urls = (
-        f"--listen-client-urls={etcd}",
-        f"--advertise-client-urls={etcd}",
-        f"--listen-peer-urls=http://{LOOPBACK}:{peer}",
-    )
-    address = (f"--bind-address={LOOPBACK}", f"--advertise-address={LOOPBACK}", f"--secure-port={port}")
-    with ExitStack() as stack:
-        for words in (
-            (ETCD / "etcd", *urls, f"--quota-backend-bytes={16 * 2**20}"),
-            (KUBERNETES / "bin/kube-apiserver", *list_api_options(folder, etcd), *address),
-        ):
-            stack.callback(stack.enter_context(subprocess.Popen(words, cwd=folder)).kill)
-        wait(lambda: kubectl("get", "--raw=/readyz", check=False))
+    with (
+        start_api_server(tmp_path_factory.mktemp("api"), quota=16 * 2**20) as (kubectl, etcd),
+        ExitStack() as stack,
+    ):
+        (kubelet,) = free_ports(1)
         openshift.install(kubectl)
         for namespace in ("default", "openshift-etcd"):
             kubectl("create", "serviceaccount", "-n", namespace, "default")

@@ -119,7 +119,7 @@ def verify(
 
 
 @contextmanager
-def _progress(words: Callable[[int, int], str], path: Path) -> Iterator[Callable[[int, int], None]]:
+def show_progress(words: Callable[[int, int], str], path: Path) -> Iterator[Callable[[int, int], None]]:
     """Progress line on a terminal, which is overwritten and finally removed."""
     ticker, printed_at = Ticker(sys.stderr), 0.0
 
@@ -169,7 +169,7 @@ def _of_backup(found: Found, prove: Prove) -> Iterator[Verified]:
         files["second file"] = found.folder / backup.resources.name if backup.resources else None
     for kind, path in files.items():
         if path is not None:
-            yield replace(prove(path, manifest), path=found.shown / path.name)
+            yield replace(_add_encryption(prove(path, manifest), found), path=found.shown / path.name)
         elif backup is not None:
             lacking = f"The {kind} of {backup.stamp} is not there: half of a backup restores nothing."
             yield Verified(found.shown, False, lacking)
@@ -191,7 +191,7 @@ def _proven(path: Path, manifest: Manifest | None, etcd_hash: bool) -> Verified:
             each = Verified(path, second.good, second.verdict, second.sha256, second.checks)
             against = [resources_against(manifest, second)] if manifest else []
         else:
-            with _progress(lambda done, total: f"{size(done)} of {size(total)}", path) as progress:
+            with show_progress(lambda done, total: f"{size(done)} of {size(total)}", path) as progress:
                 proof = prove(path, progress=progress, etcd_hash=etcd_hash)
             good = proof.good if proof.kind is FileKind.SNAPSHOT or proof.failed else None
             each = Verified(path, good, proof.verdict, proof.sha256, proof.checks, proof.facts, proof.kind)
@@ -217,16 +217,46 @@ def _compared(each: Verified, name: str, present: ClusterVersion) -> Verified:
     return replace(each, foreign=True, verdict=f"{each.verdict} {said}")
 
 
-def _looked_into(each: Verified) -> Verified:
-    """Add the contents. A damaged snapshot has none, because its keys are not reliable."""
+def _has_reliable_keys(each: Verified) -> bool:
+    """Whether it is a snapshot without damage, whatever its manifest says."""
     from etcdtui.model.backups.manifest_check import NAME
     from etcdtui.model.backups.verification import Outcome
+
+    failed = {check.name for check in each.checks if check.outcome is Outcome.FAILED}
+    return each.facts is not None and failed <= {NAME}
+
+
+def _add_encryption(each: Verified, found: Found) -> Verified:
+    """If values are encrypted: with which keys, and whether the backup has them."""
+    if not (each.facts and each.facts.may_be_encrypted and _has_reliable_keys(each)):
+        return each
+    from etcdtui.openshift.objects.encrypted_values import count_encrypted, judge_encryption
+
+    try:
+        resources = found.find_resources()
+        counts = count_encrypted(each.path, resources)
+    except EtcdTuiError as error:
+        verdict = f"{each.verdict} Its encryption could not be checked: {error}"
+        return replace(each, good=None if each.good else each.good, verdict=verdict)
+    if not counts:
+        return each
+    check, lacks_keys = judge_encryption(counts, has_resources=resources is not None)
+    return replace(
+        each,
+        good=None if each.good and lacks_keys else each.good,
+        verdict=each.verdict if check.ok else f"{each.verdict} But {check.sentence}",
+        checks=(*each.checks, check),
+    )
+
+
+def _looked_into(each: Verified) -> Verified:
+    """Add the contents."""
     from etcdtui.procedures.backup.inspect import summary_of
 
-    if each.facts is None or any(c.outcome is Outcome.FAILED and c.name != NAME for c in each.checks):
+    if not _has_reliable_keys(each):
         return each
     try:
-        with _progress(
+        with show_progress(
             lambda done, total: f"{done * 100 // max(total, 1)} % of the keys", each.path
         ) as progress:
             return replace(each, contents=summary_of(each.path, progress))

@@ -19,7 +19,7 @@ from etcdtui.etcd.snapshot.bbolt_check import leaves
 from etcdtui.etcd.snapshot.bbolt_pages import Leaf, bucket_header, inline_leaf, joined, leaf
 from etcdtui.etcd.snapshot.meta_buckets import KEYS
 from etcdtui.etcd.snapshot.revisions import LIMIT, TOMBSTONE, live_marks, revision, user_keys
-from etcdtui.etcd.snapshot.stored_value import stored, stored_inline
+from etcdtui.etcd.snapshot.stored_value import fields_of, stored, stored_inline
 from etcdtui.model.backups.contents import Summary, Tally, key_name
 
 _BATCH = 64  # pages that are read together
@@ -155,13 +155,14 @@ class Contents:
         return (entry for entry, _, _ in self._locate_live())
 
     def read_live(self, wanted: Callable[[Entry], bool]) -> Iterator[tuple[Entry, bytes]]:
-        """The wanted ones of them, each with its stored value as ``values`` gives it."""
+        """The wanted ones of them, each with the value that its client wrote."""
         for entry, page, place in self._locate_live():
             if wanted(entry):
                 if page.whole:
-                    yield entry, page.data[page.ends[place] - entry.size : page.ends[place]]
+                    key_value = page.data[page.ends[place] - entry.size : page.ends[place]]
                 else:
-                    yield entry, next(self.values([entry.revision]))
+                    key_value = next(self.values([entry.revision]))
+                yield entry, fields_of(key_value)[1][5]
 
     def _locate_live(self) -> Iterator[tuple[Entry, Leaf, int]]:
         marks, at = self._living(), 0

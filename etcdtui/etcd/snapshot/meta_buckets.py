@@ -37,6 +37,7 @@ class Collected:
         self.counter = LiveCounter()
         self.last = b""  # name of the last revision
         self.cluster_version = b""  # name of the last revision of OpenShift's ClusterVersion
+        self.may_be_encrypted = False
 
     def visitors(self) -> dict[bytes, Callable[[Leaf], None]]:
         """Functions that receive the pages of each bucket."""
@@ -44,6 +45,7 @@ class Collected:
 
     def _keys(self, page: Leaf) -> None:
         keys = self.counter.page(page)
+        self.may_be_encrypted = self.may_be_encrypted or b"k8s:enc:" in page.data
         if page.keys:
             self.last = page.keys[-1]
         if cluster_version.KEY in keys:
@@ -103,6 +105,7 @@ def facts(
         revisions=entries(KEYS),
         tombstones=collected.counter.tombstones,
         raised=collected.counter.raised,
+        may_be_encrypted=collected.may_be_encrypted,
         compacted=compacted,
         compacting=scheduled if scheduled != compacted else None,
         consistent_index=read(lambda: number(raft, b"consistent_index"), None),

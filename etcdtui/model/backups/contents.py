@@ -16,6 +16,7 @@ _SHORT = {
     "ep": "endpoints", "ing": "ingress", "no": "node", "ns": "namespace", "po": "pod",
     "pv": "persistentvolume", "pvc": "persistentvolumeclaim", "rs": "replicaset", "sa": "serviceaccount",
     "sts": "statefulset", "svc": "service",
+    "rc": "controller", "replicationcontroller": "controller", "replicationcontrollers": "controller",
 }  # fmt: skip
 
 

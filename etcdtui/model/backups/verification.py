@@ -103,6 +103,7 @@ class SnapshotFacts:
     roles: int = 0
     openshift: ClusterVersion = field(default_factory=ClusterVersion)
     etcd_hash: int | None = None  # CRC-32C as ``snapshot status`` prints it; None if not requested
+    may_be_encrypted: bool = False  # False is certain, and saves reading the values
 
     @property
     def last_revision(self) -> int:

@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Any, Final
 
 from etcdtui.etcd.snapshot.contents import Contents
-from etcdtui.etcd.snapshot.stored_value import fields_of
 from etcdtui.model.backups.contents import KeyName, key_name
 from etcdtui.openshift.objects.decode import decode_value
 from etcdtui.openshift.objects.encryption import (
@@ -23,7 +22,6 @@ from etcdtui.openshift.objects.encryption import (
 )
 from etcdtui.openshift.objects.wire import Undecodable
 
-_VALUE: Final = 5  # in etcd's KeyValue
 # The Secrets with the keys of OpenShift's own API servers, for Routes and OAuth tokens.
 _CONFIGS: Final = b"/kubernetes.io/secrets/openshift-config-managed/encryption-config-"
 
@@ -53,9 +51,8 @@ class Keyring:
     @cached_property
     def _in_snapshot(self) -> list[Key]:
         keys: list[Key] = []
-        for entry, stored in self._contents.read_live(lambda entry: entry.key.startswith(_CONFIGS)):
+        for entry, value in self._contents.read_live(lambda entry: entry.key.startswith(_CONFIGS)):
             with suppress(Undecodable, LookupError, TypeError, ValueError):
-                value = fields_of(stored)[1][_VALUE]
                 if encrypted := split_encrypted(value):
                     value = decrypt_value(entry.key, *encrypted, self._in_archive)
                 keys += parse_keys(b64decode(decode_value(value)[0]["data"]["encryption-config"]))
@@ -83,10 +80,10 @@ def read_objects(
     """
     with Contents(snapshot, cancelled=cancelled) as contents:
         keyring = Keyring(contents, resources)
-        for entry, stored in contents.read_live(lambda entry: select(key_name(entry.text))):
+        for entry, value in contents.read_live(lambda entry: select(key_name(entry.text))):
             name = key_name(entry.text)
             try:
-                body, unknown = decode_value(keyring.decrypt(entry.key, fields_of(stored)[1][_VALUE]))
+                body, unknown = decode_value(keyring.decrypt(entry.key, value))
             except Undecodable as error:
                 yield StoredObject(entry.text, name, None, problem=error.message)
             else:

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import yaml
 from cryptography.exceptions import InvalidTag
@@ -18,6 +18,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.hazmat.primitives.padding import PKCS7
 
 from etcdtui.etcd.snapshot.verify_resources import BROKEN, Bounded, read_members
+from etcdtui.openshift.objects.values import parse_json
 from etcdtui.openshift.objects.wire import Undecodable
 from etcdtui.text import clean
 
@@ -52,18 +53,25 @@ def split_encrypted(value: bytes) -> tuple[KeyId, bytes] | None:
 
 def parse_keys(config: bytes) -> list[Key]:
     """The keys of an EncryptionConfiguration; none if it cannot be read."""
-    if len(config) > LARGEST or re.search(rb"[\s\[,:]\*", config):  # aliases multiply without bound
-        return []
     try:
         return [
             Key(KeyId(cipher, str(key["name"])), b64decode(key["secret"]))
-            for resource in yaml.safe_load(config)["resources"]
+            for resource in _parse_config(config)["resources"]
             for provider in resource["providers"]
             for cipher in CIPHERS
             for key in (provider.get(cipher) or {}).get("keys", ())
         ]
-    except (yaml.YAMLError, AttributeError, LookupError, RecursionError, TypeError, ValueError):
+    except (Undecodable, yaml.YAMLError, AttributeError, LookupError, RecursionError, TypeError, ValueError):
         return []  # the parser's message would quote a key
+
+
+def _parse_config(config: bytes) -> Any:
+    if config.lstrip().startswith(b"{"):
+        return parse_json(config)
+    # PyYAML takes seconds for deep brackets, and aliases multiply without bound.
+    if len(config) > LARGEST or len(re.findall(rb"[\[{]", config)) > 100 or re.search(rb"[\s\[,:]\*", config):
+        return {}
+    return yaml.safe_load(config)
 
 
 def read_archive_keys(resources: Path) -> list[Key]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
+import re
 from copy import deepcopy
 from typing import Any, Final
 
@@ -13,6 +13,7 @@ _SERVER_FIELDS: Final = (
     "uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp",
     "deletionGracePeriodSeconds", "managedFields", "selfLink",
 )  # fmt: skip
+_NO_TEXT_IN_GO: Final = re.compile(r"[yn]|[-+]?(0[box][\da-f_]+|[\d_.]+(e[-+]?\d+)?)", re.IGNORECASE)
 _WEBHOOKS: Final = ("github", "gitlab", "bitbucket", "generic")
 # Where other kinds than Secret keep one. A list on the way stands for each of its items.
 _SECRET_PATHS: Final = {
@@ -60,30 +61,20 @@ def _mask_path(value: Any, path: list[str]) -> None:
             value[path[0]] = {"masked": True}  # any text would be accepted as the secret
 
 
-class _Dumper(yaml.SafeDumper):
+def _represent_text(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:
+    # Go reads more words as booleans or numbers than PyYAML does. A block would lose other line breaks.
+    quoted = _NO_TEXT_IN_GO.fullmatch(text) or any(sign in text for sign in "\x85\u2028\u2029")
+    style = '"' if quoted else "|" if "\n" in text else None
+    return dumper.represent_scalar("tag:yaml.org,2002:str", text, style)
+
+
+# libyaml is many times faster, but not in every build of PyYAML.
+class _Dumper(getattr(yaml, "CSafeDumper", yaml.SafeDumper)):  # type: ignore[misc]
     def ignore_aliases(self, data: Any) -> bool:
         return True
 
-    def represent_text(self, text: str) -> yaml.ScalarNode:
-        # Go reads more words as booleans or numbers than PyYAML does: y, n, 1e3, 0o7, 089.
-        doubtful = text in ("y", "Y", "n", "N") or (
-            text != "" and text[0] in "+-.0123456789" and _is_number(text)
-        )
-        style = "|" if "\n" in text else '"' if doubtful else None
-        if any(sign in text for sign in "\x85\u2028\u2029"):  # line breaks, unless they are escaped
-            style = '"'
-        return self.represent_scalar("tag:yaml.org,2002:str", text, style)
 
-
-def _is_number(text: str) -> bool:
-    for parse in (float, lambda digits: int(digits, 0)):
-        with suppress(ValueError):
-            parse(text.replace("_", ""))
-            return True
-    return False
-
-
-_Dumper.add_representer(str, _Dumper.represent_text)
+_Dumper.add_representer(str, _represent_text)
 
 
 def dump_yaml(body: dict[str, Any]) -> str:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import json
 from base64 import b64encode
 from collections.abc import Callable, Mapping
 from datetime import datetime, timedelta
 from typing import Any, Final
+
+import msgspec
 
 from etcdtui.openshift.objects.wire import (
     Raw,
@@ -25,10 +26,10 @@ EPOCH: Final = datetime(1970, 1, 1)
 def parse_json(data: bytes) -> Any:
     """JSON that can be written again, as JSON and as YAML."""
     try:
-        value = json.loads(data.decode("utf-8", "replace"), parse_constant=int)  # int refuses NaN
+        value = msgspec.json.decode(data)  # unlike json, it refuses NaN and half a surrogate pair
     except RecursionError as exc:
         raise Undecodable(TOO_DEEP) from exc
-    except ValueError as exc:
+    except (msgspec.DecodeError, ValueError) as exc:
         raise Undecodable("It is damaged: its JSON cannot be read.") from exc
     level = [value]
     for _ in range(DEEPEST):

@@ -1,0 +1,59 @@
+"""``etcdtui extract`` of one namespace compared with ``verify --contents``, by processor time.
+
+The snapshot has 1 GiB of Deployments and ConfigMaps, 128 in each namespace.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import statistics
+from collections.abc import Iterator
+from pathlib import Path
+
+from etcdtui.etcd.snapshot.verify import TRAILER
+from etcdtui.openshift.objects.encode import encode_value
+from tests.bench import made_snapshot
+from tests.bench.report import Result, load
+from tests.bench.space import MEMORY, run_program
+
+KEYS, NAMESPACES = 131_072, 1024
+
+
+def _list_values() -> Iterator[tuple[str, bytes]]:
+    variables = [{"name": f"OPTION_{n}", "value": "a value of some length"} for n in range(25)]
+    pod = {"containers": [{"name": name, "image": "web", "env": variables} for name in ("web", "proxy")]}
+    bodies = {
+        "deployments": {"apiVersion": "apps/v1", "kind": "Deployment", "spec": {"template": {"spec": pod}}},
+        "configmaps": {"apiVersion": "v1", "kind": "ConfigMap", "data": {"text": "a line of text\n" * 700}},
+    }
+    values = [(kind, encode_value({**body, "metadata": {"name": "web"}})) for kind, body in bodies.items()]
+    for number in range(KEYS):
+        kind, value = values[number // NAMESPACES % 2]
+        yield f"/kubernetes.io/{kind}/team-{number % NAMESPACES}/web-{number}", value
+
+
+def _make(path: Path) -> None:
+    made_snapshot.write_values(path, dict(_list_values()))
+    with path.open("r+b") as file:
+        file.truncate(path.stat().st_size - TRAILER)
+        file.write(hashlib.file_digest(file, "sha256").digest())
+
+
+def measure(folder: Path, quick: bool) -> Iterator[Result]:
+    """``folder`` keeps the snapshot for later runs."""
+    folder.mkdir(parents=True, exist_ok=True)
+    if not (path := folder / "objects.db").exists():
+        _make(path)
+    rounds = [
+        (
+            *run_program("extract", str(path), "-n", "team-7"),
+            run_program("verify", "--contents", str(path))[0],
+        )
+        for _ in range(1 if quick else 3)
+    ]
+    ours, peaks, theirs = zip(*rounds, strict=True)
+    spent, beside = statistics.median(ours), statistics.median(theirs)
+    title = f"extract of {KEYS // NAMESPACES} objects from {path.stat().st_size >> 20} MiB"
+    raw = [f"extract {spent:.2f} s, verify --contents {beside:.2f} s", load()]
+    yield Result(title, f"{spent / beside:.2f} × verify", "≤ 1", spent <= beside, raw)
+    yield Result(f"memory of {title}", f"{max(peaks):.0f} MB", f"< {MEMORY:.0f} MB", max(peaks) < MEMORY)

@@ -1,0 +1,35 @@
+"""A genuine API server and its etcd on the loopback. Needs no container and no node."""
+
+import subprocess
+from contextlib import ExitStack, contextmanager
+
+from etcdtui.lab.hosts.certificates import Authority
+from etcdtui.lab.paths import LOOPBACK, free_ports
+from tests.rig.control_plane import Kubectl, list_api_options, write_kubeconfig, write_pki
+from tests.rig.driving import wait
+from tests.rig.layout import ETCD, KUBERNETES
+
+
+@contextmanager
+def start_api_server(folder, *options, quota=2**30):
+    """Gives its kubectl, and the URL of etcd."""
+    authority = Authority("api")
+    client, peer, port = free_ports(3)
+    etcd = f"http://{LOOPBACK}:{client}"
+    write_pki(folder, authority, (LOOPBACK,))
+    kubectl = Kubectl(folder / "kubeconfig")
+    write_kubeconfig(kubectl.kubeconfig, f"https://{LOOPBACK}:{port}", authority, "admin", "system:masters")
+    urls = (
+        f"--listen-client-urls={etcd}",
+        f"--advertise-client-urls={etcd}",
+        f"--listen-peer-urls=http://{LOOPBACK}:{peer}",
+    )
+    address = (f"--bind-address={LOOPBACK}", f"--advertise-address={LOOPBACK}", f"--secure-port={port}")
+    with ExitStack() as stack:
+        for words in (
+            (ETCD / "etcd", *urls, f"--quota-backend-bytes={quota}"),
+            (KUBERNETES / "bin/kube-apiserver", *list_api_options(folder, etcd), *address, *options),
+        ):
+            stack.callback(stack.enter_context(subprocess.Popen(words, cwd=folder)).kill)
+        wait(lambda: kubectl("get", "--raw=/readyz", check=False))
+        yield kubectl, etcd

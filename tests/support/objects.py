@@ -1,0 +1,84 @@
+"""Backups with chosen values, and values encrypted as the API server does it."""
+
+import gzip
+import io
+import json
+import tarfile
+from base64 import b64encode
+
+from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
+from etcdtui.etcd.snapshot.verify_resources import PODS
+from tests.bench import made_snapshot
+from tests.snapshotfiles import resealed
+
+STAMP = "2026-11-23_020000"
+SECRET = {
+    "apiVersion": "v1",
+    "kind": "Secret",
+    "metadata": {
+        "name": "login",
+        "annotations": {
+            "kubectl.kubernetes.io/last-applied-configuration": '{"stringData":{"password":"hunter2"}}',
+            "openshift.io/token-secret.value": "hunter2",
+        },
+    },
+    "data": {"password": "aHVudGVyMg=="},
+}
+ROUTE = {
+    "apiVersion": "route.openshift.io/v1",
+    "kind": "Route",
+    "metadata": {"name": "web"},
+    "spec": {
+        "to": {"kind": "Service", "name": "web", "weight": 0},
+        "port": {"targetPort": 8080},
+        "tls": {"termination": "edge", "key": "hunter2"},
+    },
+}
+
+
+def make_config(keys, resources=("secrets", "configmaps")):
+    """An EncryptionConfiguration. ``keys``: the secret for each cipher and name; the first one writes."""
+    providers = [
+        {cipher: {"keys": [{"name": name, "secret": b64encode(secret).decode()}]}}
+        for (cipher, name), secret in keys.items()
+    ]
+    entry = {"resources": list(resources), "providers": [*providers, {"identity": {}}]}
+    kind = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration"}
+    return json.dumps({**kind, "resources": [entry]}).encode()
+
+
+def encrypt(key, value, cipher, name, secret):
+    start = bytes(range(16 if cipher == "aescbc" else 12))
+    if cipher == "aesgcm":
+        data = AESGCM(secret).encrypt(start, value, key.encode())
+    else:
+        padding = 16 - len(value) % 16
+        data = (
+            Cipher(algorithms.AES(secret), modes.CBC(start))
+            .encryptor()
+            .update(value + bytes([padding] * padding))
+        )
+    return f"k8s:enc:{cipher}:v1:{name}:".encode() + start + data
+
+
+def write_resources(folder, config=None):
+    files = {f"{pod}-pod-1/{pod}-pod.yaml": b"kind: Pod" for pod in PODS}
+    if config is not None:
+        files["kube-apiserver-pod-1/secrets/encryption-config/encryption-config"] = config
+    path = folder / f"static_kuberesources_{STAMP}.tar.gz"
+    with gzip.open(path, "wb") as packed, tarfile.open(fileobj=packed, mode="w") as archive:
+        for name, content in files.items():
+            member = tarfile.TarInfo(f"static-pod-resources/{name}")
+            member.size = len(content)
+            archive.addfile(member, io.BytesIO(content))
+    return path
+
+
+def write_backup(folder, values, config=None):
+    """Both files of a backup; ``values``: by key."""
+    snapshot = folder / f"snapshot_{STAMP}.db"
+    made_snapshot.write_values(snapshot, values)
+    snapshot.write_bytes(resealed(snapshot.read_bytes()))
+    return snapshot, write_resources(folder, config)

@@ -1,0 +1,182 @@
+"""``extract``, and what ``verify`` says about encrypted values."""
+
+import json
+import subprocess
+import sys
+import tarfile
+from base64 import b64encode
+
+import pytest
+import yaml
+
+from etcdtui.cli.main import main
+from etcdtui.openshift.objects.encode import encode_value
+from etcdtui.openshift.objects.encryption import parse_keys
+from etcdtui.openshift.objects.manifest import MASK
+from etcdtui.openshift.objects.wire import write_field
+from tests.support.objects import ROUTE, SECRET, encrypt, make_config, write_backup
+
+LOGIN, WEB = "/kubernetes.io/secrets/shop/login", "/openshift.io/routes/shop/web"
+ROUTE_KEYS = "/kubernetes.io/secrets/openshift-config-managed/encryption-config-openshift-apiserver"
+ONE, OTHER = bytes(range(32)), bytes(range(1, 33))
+
+
+def make(api_version, kind, name, metadata=None, **fields):
+    body = {"apiVersion": api_version, "kind": kind, "metadata": {"name": name, **(metadata or {})}, **fields}
+    return encode_value(body)
+
+
+VALUES = {
+    WEB: encode_value(ROUTE),
+    LOGIN: encode_value(SECRET),
+    "/kubernetes.io/example.com/widgets/shop/web": make("example.com/v1", "Widget", "web"),
+    "/kubernetes.io/controllers/bank/web": make("v1", "ReplicationController", "web"),
+    "/kubernetes.io/configmaps/bank/big": make("v1", "ConfigMap", "big", data={"a": "ü" * 700_000}),
+    "/kubernetes.io/namespaces/shop": make(
+        "v1", "Namespace", "shop", {"uid": "1"}, status={"phase": "Active"}
+    ),
+    "/kubernetes.io/ranges/serviceips": make("v1", "RangeAllocation", ""),
+    "compact_rev_key": b"12",
+}
+
+
+@pytest.fixture
+def extract(tmp_path, capsys):
+    def run(*words, backup=tmp_path):
+        code = main(["extract", str(backup), *words])
+        out, err = capsys.readouterr()
+        return code, list(yaml.safe_load_all(out)), err
+
+    return run
+
+
+@pytest.fixture
+def verify(tmp_path, capsys):
+    def run(backup=tmp_path):
+        code = main(["verify", str(backup), "--json"])
+        checks = json.loads(capsys.readouterr().out)["files"][0]["checks"]
+        return code, next((check for check in checks if check["name"] == "encryption"), None)
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("words", "kinds"),
+    [
+        ("", "Namespace Secret ConfigMap ReplicationController Widget Route"),
+        ("-n shop", "Namespace Secret Widget Route"),
+        ("cm", "ConfigMap"),
+        ("replicationcontroller/web", "ReplicationController"),
+        ("routes.route.openshift.io", "Route"),
+        ("Widget.example.com/web -n shop", "Widget"),
+        ("widgets.other.com", ""),
+        ("secrets.example.com", ""),
+        ("secret/login -n bank", ""),
+    ],
+)
+def test_extract_prints_the_selection_in_the_order_of_applying(extract, tmp_path, words, kinds):
+    write_backup(tmp_path, VALUES)
+    code, objects, _ = extract(*words.split())
+    assert (code, [each["kind"] for each in objects]) == (0 if kinds else 1, kinds.split())
+
+
+def test_extract_of_an_archive_as_json_has_no_server_fields(extract, tmp_path):
+    with tarfile.open(tmp_path / "night.tar", "w") as archive:
+        for file in write_backup(tmp_path, VALUES):
+            archive.add(file, file.name)
+    _, objects, _ = extract("ns", "-o", "json", backup=tmp_path / "night.tar")
+    assert objects == [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}}]
+
+
+def test_extract_names_what_it_cannot_read_and_prints_the_rest(extract, tmp_path):
+    named = write_field(1, b"v1") + write_field(2, b"Pod")
+    newer = b"k8s\0" + write_field(1, named) + write_field(2, write_field(1, b"") + write_field(99, 1))
+    write_backup(
+        tmp_path, {"/kubernetes.io/pods/a/newer": newer, "/kubernetes.io/pods/a/\x1bcut": newer[:-1]}
+    )
+    code, objects, said = extract()
+    assert (code, len(objects)) == (1, 1)
+    assert "a/newer" in said and "#99" in said and "cut" in said and "\x1b" not in said
+
+
+def test_extract_refuses_a_damaged_snapshot(extract, tmp_path):
+    snapshot, _ = write_backup(tmp_path, VALUES)
+    snapshot.write_bytes(snapshot.read_bytes().replace(b"Widget", b"Gadget"))
+    assert extract()[:2] == (2, [])
+
+
+def test_secret_is_masked_unless_asked_for(extract, tmp_path):
+    write_backup(tmp_path, VALUES)
+    assert extract("secret")[1][0]["data"] == {"password": MASK}
+    assert extract("secret", "--with-secrets")[1] == [SECRET]
+
+
+def test_file_is_private_and_never_overwritten(extract, tmp_path):
+    write_backup(tmp_path, VALUES)
+    file = tmp_path / "out.yaml"
+    assert extract("secret", "--with-secrets", f"--file={file}")[:2] == (0, [])
+    assert extract("route", f"--file={file}")[0] == 2
+    assert (file.stat().st_mode & 0o777, yaml.safe_load(file.read_text())) == (0o600, SECRET)
+
+
+def test_secrets_are_not_written_to_a_redirected_output(tmp_path):
+    write_backup(tmp_path, VALUES)
+    with (tmp_path / "out").open("w") as file:
+        words = [sys.executable, "-m", "etcdtui", "extract", tmp_path, "--with-secrets"]
+        assert subprocess.run(words, stdout=file, stderr=subprocess.DEVNULL).returncode == 2
+    assert (tmp_path / "out").read_text() == ""
+
+
+@pytest.mark.parametrize("cipher", ["aescbc", "aesgcm"])
+def test_route_is_opened_by_the_key_in_a_secret_that_the_archive_opens(extract, verify, tmp_path, cipher):
+    inner = {"encryption-config": b64encode(make_config({(cipher, "1"): OTHER})).decode()}
+    values = {
+        WEB: encrypt(WEB, encode_value(ROUTE), cipher, "1", OTHER),
+        ROUTE_KEYS: encrypt(ROUTE_KEYS, make("v1", "Secret", "keys", data=inner), cipher, "1", ONE),
+    }
+    snapshot, _ = write_backup(tmp_path, values, make_config({(cipher, "1"): ONE}))
+    assert extract("route", "--with-secrets", backup=snapshot)[:2] == (0, [ROUTE])
+    code, check = verify(snapshot)
+    assert (code, check["outcome"], check["details"]) == (0, "ok", [f"{cipher} key 1: 2 values, opened"])
+
+
+@pytest.mark.parametrize("cipher", ["aescbc", "aesgcm"])
+@pytest.mark.parametrize("keys", [{}, {"3": ONE}, {"4": OTHER}, {"4": b"short"}])
+def test_backup_without_its_key_is_not_called_good(extract, verify, tmp_path, cipher, keys):
+    config = make_config({(cipher, name): secret for name, secret in keys.items()}) if keys else None
+    write_backup(tmp_path, {LOGIN: encrypt(LOGIN, encode_value(SECRET), cipher, "4", ONE)}, config)
+    code, check = verify()
+    assert (code, check["details"]) == (2, [f"{cipher} key 4: 1 value, NOT opened"])
+    code, objects, said = extract()
+    assert (code, objects) == (1, []) and f"{cipher} key 4" in said
+
+
+def test_snapshot_alone_stays_good_and_names_its_encryption(verify, tmp_path):
+    snapshot, resources = write_backup(tmp_path, {LOGIN: encrypt(LOGIN, b"k8s\0", "aescbc", "4", ONE)})
+    resources.unlink()
+    code, check = verify(snapshot)
+    assert (code, check["outcome"]) == (0, "not applicable")
+
+
+def test_kms_is_named_and_does_not_spoil_the_backup(extract, verify, tmp_path):
+    write_backup(tmp_path, {LOGIN: b"k8s:enc:kms:v2:vault:" + bytes(40)})
+    code, check = verify()
+    assert (code, check["details"]) == (0, ["kms key vault: 1 value, NOT opened"])
+    assert "KMS" in extract()[2]
+
+
+def test_value_that_only_mentions_the_prefix_is_not_encrypted(verify, tmp_path):
+    write_backup(tmp_path, {LOGIN: make("v1", "ConfigMap", "a", data={"a": "k8s:enc:aescbc:v1:1:"})})
+    assert verify() == (0, None)
+
+
+@pytest.mark.parametrize(
+    "config", [b"", b"\xff", b"[" * 2000, b"resources: [{providers: [1]}]", b"a: &a [*a]"]
+)
+def test_unreadable_configuration_has_no_keys(config):
+    assert parse_keys(config) == []
+
+
+def test_configuration_may_be_yaml():
+    config = make_config({("aesgcm", "1"): ONE})
+    assert parse_keys(yaml.dump(json.loads(config)).encode()) == parse_keys(config) != []

@@ -1,0 +1,192 @@
+"""Stored values as objects. Kubernetes' kinds have their judge in tests/rig/test_objects.py."""
+
+import json
+import os
+import random
+import time
+from contextlib import suppress
+
+import pytest
+import yaml
+
+from etcdtui.openshift.objects import decode, table
+from etcdtui.openshift.objects.decode import LARGEST, MAGIC, decode_value
+from etcdtui.openshift.objects.encode import encode_value
+from etcdtui.openshift.objects.manifest import MASK, dump_yaml, mask_secrets, strip_server_fields
+from etcdtui.openshift.objects.values import SPECIAL
+from etcdtui.openshift.objects.wire import Undecodable, write_field
+from tests.support.objects import ROUTE, SECRET
+
+DEPLOYMENT = {
+    "apiVersion": "apps/v1",
+    "kind": "Deployment",
+    "metadata": {
+        "name": "web",
+        "creationTimestamp": "2026-01-02T03:04:05Z",
+        "managedFields": [{"manager": "oc", "fieldsV1": {"f:spec": {}}}],
+    },
+    "spec": {
+        "replicas": 0,
+        "selector": {"matchLabels": {"app": "web"}},
+        "template": {
+            "spec": {
+                "volumes": [{"name": "texts", "configMap": {"name": "texts"}}],
+                "containers": [
+                    {
+                        "name": "web",
+                        "resources": {"limits": {"cpu": "500m"}},
+                        "livenessProbe": {"httpGet": {"port": "http"}},
+                    }
+                ],
+                "tolerations": [{"tolerationSeconds": -1}],
+            }
+        },
+    },
+}
+CONFIG = {
+    "apiVersion": "apps.openshift.io/v1",
+    "kind": "DeploymentConfig",
+    "metadata": {"name": "web"},
+    "spec": {"replicas": 0, "test": False, "triggers": [{"type": "ConfigChange"}]},
+}
+BUILD = {
+    "apiVersion": "build.openshift.io/v1",
+    "kind": "BuildConfig",
+    "metadata": {"name": "web"},
+    "spec": {"nodeSelector": {"a": "b"}, "triggers": [{"type": "GitHub", "github": {"secret": "hunter2"}}]},
+}
+STREAM = {
+    "apiVersion": "image.openshift.io/v1",
+    "kind": "ImageStream",
+    "metadata": {"name": "web"},
+    "spec": {"tags": [{"name": "latest", "annotations": None, "generation": 2}]},
+}
+DEFINITION = {
+    "apiVersion": "apiextensions.k8s.io/v1beta1",
+    "kind": "CustomResourceDefinition",
+    "metadata": {"name": "widgets.example.com", "annotations": {"a": "b"}},
+    "spec": {
+        "version": "v1",
+        "versions": [{"name": "v1"}],
+        "validation": {"openAPIV3Schema": {"type": "object"}},
+        "additionalPrinterColumns": [{"JSONPath": ".spec"}],
+    },
+}
+SAMPLES = (DEPLOYMENT, SECRET, ROUTE, CONFIG, BUILD, STREAM)
+
+
+def wrap(api_version, kind, content):
+    named = write_field(1, api_version.encode()) + write_field(2, kind.encode())
+    return MAGIC + write_field(1, named) + write_field(2, content)
+
+
+@pytest.mark.parametrize("body", SAMPLES, ids=lambda body: body["kind"])
+def test_encoded_object_is_decoded_as_it_was(body):
+    assert encode_value(body).startswith(MAGIC)
+    assert decode_value(encode_value(body)) == (body, ())
+
+
+def test_stored_zero_is_dropped_unless_it_has_a_pointer():
+    spec = write_field(1, 0) + write_field(5, 0) + write_field(7, 0)  # replicas, minReadySeconds, paused
+    body, _ = decode_value(wrap("apps/v1", "Deployment", write_field(1, b"") + write_field(2, spec)))
+    assert body["spec"] == {"replicas": 0, "selector": None}
+
+
+def test_unknown_field_is_named_with_its_place():
+    content = write_field(1, b"") + write_field(2, write_field(999, 1)) + write_field(77, b"x")
+    assert decode_value(wrap("v1", "Service", content))[1] == ("spec.#999", "#77")
+
+
+def test_unknown_kind_is_named():
+    with pytest.raises(Undecodable, match=r"Novelty of apps/v9"):
+        decode_value(wrap("apps/v9", "Novelty", b""))
+
+
+def test_definition_is_converted_to_the_served_version():
+    body, _ = decode_value(json.dumps(DEFINITION).encode())
+    schema, columns = DEFINITION["spec"]["validation"], [{"jsonPath": ".spec"}]
+    assert body["apiVersion"] == "apiextensions.k8s.io/v1"
+    assert body["spec"] == {
+        "versions": [{"name": "v1", "schema": schema, "additionalPrinterColumns": columns}]
+    }
+
+
+def test_every_type_in_the_table_is_known():
+    messages = table._read_lines()
+    types = {field.type.lstrip("*[]{}()") for name in messages for field in table.get_fields(name).values()}
+    assert types <= {*messages, *SPECIAL}
+
+
+def nest(depth):
+    return b'{"apiVersion":"a/v1","kind":"A","metadata":{},"spec":' + b"[" * depth + b"]" * depth + b"}"
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        b"",
+        MAGIC,
+        b"\xd9\xd9\xf7\xa0",
+        b'{"kind":"A"}',
+        nest(200),
+        nest(1_000_000),
+        nest(1).replace(b"[]", b'"\\ud800"'),
+        nest(1).replace(b"[]", b"1e999"),
+        wrap(
+            "apps/v1", "ControllerRevision", write_field(1, b"") + write_field(2, write_field(1, nest(200)))
+        ),
+        wrap("v1", "Pod", write_field(1, write_field(8, write_field(1, 2**62)))),
+        wrap("v1", "Pod", write_field(1, 1)),
+        wrap("v1", "Pod", b"\x0a" + b"\xff" * 20),
+        wrap("v1", "Pod", write_field(1, write_field(1, bytes(LARGEST)))),
+    ],
+    ids=lambda value: f"{len(value)} bytes",
+)
+def test_damaged_or_excessive_value_is_refused(value):
+    with pytest.raises(Undecodable):
+        decode_value(value)
+
+
+def test_value_with_too_many_parts_is_refused(monkeypatch):
+    monkeypatch.setattr(decode, "MOST", 100)
+    with pytest.raises(Undecodable, match="100 parts"):
+        decode_value(wrap("v1", "Pod", write_field(1, write_field(13, b"") * 100)))
+
+
+def test_mutated_value_gives_a_manifest_or_a_sentence():
+    """ETCDTUI_FUZZ sets the number of rounds."""
+    pick, decoded = random.Random(27), 0
+    plain = [json.dumps(body).encode() for body in (DEFINITION, SECRET, BUILD)]
+    seeds = [*map(encode_value, SAMPLES), *plain]
+    for _ in range(rounds := int(os.environ.get("ETCDTUI_FUZZ", 5000))):
+        value = bytearray(pick.choice(seeds))
+        for _ in range(pick.randint(1, 3)):
+            at, start = pick.randrange(len(value)), pick.randrange(len(value))
+            other = pick.choice((pick.randbytes(1), bytes([value[at] ^ 1 << pick.randrange(8)])))
+            value[at : at + 1] = pick.choice((other, other, other, b"", value[start : start + 20]))
+        began = time.process_time()
+        with suppress(Undecodable):
+            manifest = mask_secrets(strip_server_fields(decode_value(bytes(value))[0]))
+            assert yaml.safe_load(dump_yaml(manifest)) == manifest
+            decoded += 1
+        assert time.process_time() - began < 5
+    assert rounds / 20 < decoded < rounds
+
+
+@pytest.mark.parametrize("body", [SECRET, ROUTE, BUILD], ids=lambda body: body["kind"])
+def test_masked_object_shows_no_secret_and_leaves_the_original(body):
+    before, shown = json.dumps(body), dump_yaml(mask_secrets(body))
+    assert "hunter2" not in shown and "aHVudGVyMg" not in shown
+    assert json.dumps(body) == before
+
+
+def test_masked_secret_keeps_its_names():
+    assert mask_secrets(SECRET)["data"] == {"password": MASK}
+
+
+@pytest.mark.parametrize("text", ["y", "N", "1e3", "0o7", "089", "0X1F", "\x1b[2J", "a\x85b\n"])
+def test_text_that_yaml_would_misread_is_quoted(text):
+    dumped = dump_yaml({"a": text})
+    assert (
+        dumped.startswith('a: "') and dumped.strip().isprintable() and yaml.safe_load(dumped) == {"a": text}
+    )
