@@ -57,7 +57,8 @@ def _run(options: argparse.Namespace) -> int:
     finally:
         cluster.close()
     unprobed = Probe(began=view.profile.at if view.profile else view.now, took=0.0)
-    found = [examine(view, one.id, view.probes.get(one.id) or unprobed) for one in members]
+    view = replace(view, probes={**{one.id: unprobed for one in members}, **view.probes})
+    found = [examine(view, one.id, view.probes[one.id]) for one in members]
     found = [_doubt_unmeasured(view, one) for one in found]
     found.sort(key=lambda one: (not one.ails, one.cause is Cause.WAITS, one.name))
     if options.json:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
-from etcdtui.model.cluster.latency import RTT_ADVICE
+from etcdtui.model.cluster.latency import RTT_ADVICE, SLOW_FLUSH
 from etcdtui.model.cluster.member_state import DENYING, MemberHealth, member_rows
 from etcdtui.model.cluster.profile import FRESH_PROFILE, HostLoad, MemberProfile, ProcessLoad
 from etcdtui.model.cluster.slowness import MILD_FLUSH, get_metrics, is_starved, time_quorum
@@ -79,7 +79,8 @@ def find_bottlenecks(view: ClusterView) -> Mapping[int, Diagnosis]:
         own = next((one for rule in _RULES if (one := rule(member))), None)
         link, client = blame_link(member.row, profile, rows), found.get(member.row.member.id)
         # What a client does explains more, but not a device that fails on its own.
-        firm = [one for one in (own, link) if one is not None and one.sure is Sure.CERTAIN]
+        severe = own if client is None or member.flushes.mean >= SLOW_FLUSH else None
+        firm = [one for one in (severe, link) if one is not None and one.sure is Sure.CERTAIN]
         rest = [one for one in (client, own, link) if one is not None and one not in firm]
         if first := next(iter((*firm, *rest)), None) or _list_rivals(member):
             also = (f"also: {one.what}" for one in (*firm, *rest)[1:])
