@@ -27,6 +27,7 @@ FAULTS, MEMORY_LEFT = 20.0, 0.1  # pages a second; share
 STALL = 0.5  # seconds
 COMPACTING = 0.3  # share of the time
 FLOODED = 2 << 20  # bytes a second from etcd itself, with which a sound disk may be slow
+IDLE_DEVICE = 0.2  # share of the time with a request under way
 HOG, WRITER = 0.25, 512 << 10  # cores; bytes a second
 
 
@@ -190,6 +191,8 @@ def _blame_disk(m: _Member) -> Diagnosis | None:
     found = Diagnosis(
         Cause.SLOW_DISK, what, tuple(because), sure, culprits=(Culprit(CulpritKind.DEVICE, device.name),)
     )
+    if device.busy < IDLE_DEVICE:  # then no other writer is in etcd's way
+        return replace(found, step=f"Check the file system on {device.name}: the device itself is idle")
     if m.host.etcd is None:
         return replace(found, step=f"Find what else writes to {device.name}: diagnose it over SSH")
     # The kernel counts a process's writes to all devices together. Its journal doubles etcd's own.

@@ -79,6 +79,12 @@ def test_ordinary_load_has_no_bottleneck():
             Cause.SLOW_DISK,
             ["vda4", "vector (vector.service)"],
         ),
+        # The device has time for both.
+        (
+            profile_member(fsync=0.2, device=replace(IDLE, written=70 * MIB), others=(WRITER,)),
+            Cause.SLOW_DISK,
+            ["vda4"],
+        ),
         # It writes to another device.
         (profile_member(fsync=0.2, device=STRAINED, others=(WRITER,)), Cause.SLOW_DISK, ["vda4"]),
         (
