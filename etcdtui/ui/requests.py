@@ -110,9 +110,3 @@ def recover(stamp: str, namespace: str = "", keys: tuple[str, ...] = ()) -> Plan
     from etcdtui.procedures.recover.plan import RecoverRequest
 
     return RecoverRequest(stamp, namespace, keys)
-
-
-def recover_newest(namespace: str) -> PlanRequest:
-    from etcdtui.procedures.recover.newest_backup import NewestRequest
-
-    return NewestRequest(namespace)

@@ -15,12 +15,10 @@ from driving import Driven, driven
 from frames import assert_frame
 from shelf import NEW, OLD, Keys, ShelfCluster
 
-from etcdtui.errors import ConfigError, NotAllowed, NotFound
+from etcdtui.errors import ConfigError, NotFound
 from etcdtui.etcd.snapshot.contents import Entry
 from etcdtui.openshift.objects.encode import encode_value
-from etcdtui.procedures.recover.newest_backup import NewestRequest, find_newest
 from etcdtui.procedures.recover.plan import RecoverRequest
-from etcdtui.refusals import Refusal
 from etcdtui.ui.backups.object_text import MOST_LINES, Version, describe_difference, describe_object
 from etcdtui.ui.messages import ObjectChosen
 from etcdtui.ui.rendering.styled_text import as_text
@@ -150,19 +148,7 @@ async def test_an_added_object_is_read_from_the_cluster_and_cannot_be_recovered(
 async def test_the_command_with_a_namespace_leaves_the_backup_to_the_plan(cluster: ObjectCluster) -> None:
     async with driven(cluster=cluster) as it:
         await it.press("colon", *"recover shop")
-        assert await plan(it, "enter") == NewestRequest("shop")
-
-
-def test_the_newest_backup_with_the_whole_namespace_is_found(cluster: ObjectCluster, tmp_path: Path) -> None:
-    assert find_newest(cluster.view(), "shop").stamp == NEW
-    dying = make_object("Namespace", NAMESPACE)
-    dying["metadata"]["deletionTimestamp"] = "2026-11-23T01:59:58Z"
-    for values in ({NAMESPACE: encode_value(dying)}, {BROKEN: b"other"}):
-        write_values(tmp_path / f"{NEW}-masternode1" / f"snapshot_{NEW}.db", values)
-        assert find_newest(cluster.view(), "shop").stamp == OLD
-    with pytest.raises(NotAllowed) as refused:
-        find_newest(cluster.view(), "shpo")
-    assert refused.value.code is Refusal.DATA_MISSING
+        assert await plan(it, "enter") == RecoverRequest("", "shop")
 
 
 async def test_the_command_without_a_local_backup_says_how_to_get_one() -> None:

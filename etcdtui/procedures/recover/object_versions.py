@@ -19,14 +19,15 @@ def read_stored(backup: Backup, key: str, look: ReadProgress) -> StoredObject | 
     """None if the backup lacks it. Raises NotAllowed, Damaged, Unreadable, Cancelled."""
     wanted = key_name(key)
     return next(
-        (one for one in read_backup(backup, lambda name: name == wanted, look) if one.key == key), None
+        (one for one in _read_backup(backup, lambda name: name == wanted, look) if one.key == key), None
     )
 
 
 def find_example(backup: Backup, key: str, look: ReadProgress) -> dict[str, Any]:
     """Any object of the same kind: a key does not say which API serves it. Raises EtcdTuiError."""
     wanted = key_name(key)
-    for one in read_backup(backup, lambda name: (name.group, name.kind) == (wanted.group, wanted.kind), look):
+    kind = (wanted.group, wanted.kind)
+    for one in _read_backup(backup, lambda name: (name.group, name.kind) == kind, look):
         if one.body is not None:
             return one.body
     raise EtcdTuiError("The backup has no readable object of this kind, so its API is not known.")
@@ -40,10 +41,9 @@ def read_live(api: KubernetesApi, key: str, example: dict[str, Any]) -> dict[str
     return live.find(ref)
 
 
-def read_backup(
+def _read_backup(
     backup: Backup, select: Callable[[KeyName], bool], look: ReadProgress
 ) -> Iterator[StoredObject]:
-    """The selected objects of the local copy. Raises as ``read_stored``."""
     snapshot, copy = snapshot_here(backup), copy_here(backup)
     resources = snapshot.with_name(copy.set.resources.name) if copy and copy.set.resources else None
     look.at(snapshot.name)

@@ -71,7 +71,7 @@ class RecoverRequest:
         stamps = [self.backup] if self.backup else [backup.stamp for backup in here]
         if not stamps:
             message = f"No verified backup of {view.name} is on this machine."
-            raise NotAllowed(message, "Download one: d, then b.", code=Refusal.NO_BACKUP)
+            raise NotAllowed(message, "Download one: :backups, enter, b.", code=Refusal.NO_BACKUP)
         for stamp in stamps:
             source = find_source(view, stamp)
             try:
@@ -81,7 +81,7 @@ class RecoverRequest:
                     raise
         raise NotAllowed(
             f"None of the {len(stamps)} backups here has {clean(self.namespace) or 'these objects'}.",
-            "Check the name, or download an older one: d, then b.",
+            "Check the name, or download an older one: :backups, enter, b.",
             code=Refusal.DATA_MISSING,
         )
 
@@ -143,14 +143,14 @@ def find_source(view: ClusterView, stamp: str) -> Source:
         on_host = any(copy.place.is_host for copy in backup.copies)
         raise NotAllowed(
             f"The backup {backup.stamp} is not on this machine.",
-            f"Download it: d, then b{'' if on_host else f', or etcdtui fetch {backup.stamp}'}.",
+            f"Download it: :backups, enter, b{'' if on_host else f', or etcdtui fetch {backup.stamp}'}.",
             code=Refusal.NO_BACKUP,
         )
     chosen = choose.as_read(view, backup, choose.chosen(view, backup, ""))
     if chosen.host:
         raise NotAllowed(
             f"The copy of {backup.stamp} on this machine is not verified.",
-            "Verify it: d, then v.",
+            "Verify it: :backups, enter, v.",
             code=Refusal.BAD_BACKUP,
         )
     snapshot, resources = (str(Path(chosen.directory).absolute() / file.name) for file in chosen.files)

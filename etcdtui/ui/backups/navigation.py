@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 RESTORED = "A restore brings back what is removed here, and takes away what was added or changed since."
 OLDER = "Deleted before this backup? :recover NAMESPACE looks in older ones too."
-DOWNLOAD = "Download one first: :backups, enter on it, then b."
+DOWNLOAD = "Download one first: :backups, enter, b."
 
 
 class BackupActions(BaseApp):
@@ -89,7 +89,7 @@ class BackupActions(BaseApp):
         from etcdtui.procedures.backup.inspect import list_own_here
 
         if words:
-            self.control.plan(partial(requests.recover_newest, words))
+            self.control.plan(partial(requests.recover, "", words))
         elif backups := list_own_here(self.cluster.view()):
             self._compare_with_cluster(backups[0], OLDER, only_removed=True)
         else:
