@@ -10,7 +10,6 @@ from contextlib import suppress
 from http import HTTPStatus
 
 from etcdtui.lab.api.objects import LabObjects
-from etcdtui.lab.api.resources import BY_PATH
 from etcdtui.lab.background_writes import PREFIX
 from etcdtui.lab.members import encode
 from etcdtui.lab.metadata import Document
@@ -40,7 +39,7 @@ def read(path: str, get_world: Callable[[], LabObjects]) -> Document | None:
     if name:
         sample = kind is NAMESPACES or _NAME.fullmatch(name)
         return next(iter(_read_range(get_world(), kind, key, f"{key}\0")), None) if sample else None
-    if path in BY_PATH or plural == "configmaps":
+    if plural == "configmaps" or not _is_ours(namespace or plural):
         return None
     return {
         "kind": f"{kind.kind}List",
@@ -52,9 +51,14 @@ def read(path: str, get_world: Callable[[], LabObjects]) -> Document | None:
 def refuse_creation(path: str) -> None:
     """Raises ApiRefusal for a collection of samples: no controller here would act on what is created."""
     match = _PATH.fullmatch(path)
-    if match and (match[1], match[3]) in _KINDS and not match[4] and path not in BY_PATH:
+    if match and (match[1], match[3]) in _KINDS and not match[4] and _is_ours(match[2] or match[3]):
         words = "the lab only imitates an API: it creates no such objects"
         raise ApiRefusal(HTTPStatus.METHOD_NOT_ALLOWED, "MethodNotAllowed", words)
+
+
+def _is_ours(place: str) -> bool:
+    """In other namespaces, collections belong to the imitated control plane, also where it has none."""
+    return place.startswith("shop-") or place == "namespaces"
 
 
 def _read_range(world: LabObjects, kind: SampleKind, start: str, end: str) -> list[Document]:
