@@ -77,7 +77,7 @@ def make_steps(decided: RecoverDecision) -> tuple[Step, ...]:
                 cancel="What is created stays.",
                 skippable=False,
                 estimate=1 + EACH * len(items),
-                changes=(Change(f"objects are created ({text.count_kinds(items)})"),),
+                changes=(Change(f"objects are created: {text.count_kinds(items)}"),),
             )
             for stage, items in stages.items()
         ),

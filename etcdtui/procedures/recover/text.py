@@ -7,10 +7,10 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from etcdtui.procedures.engine.procedure import Labelled
 from etcdtui.procedures.recover.decision import Fate, Item, Reason, RecoverDecision
-from etcdtui.text import clean, counted, grouped
+from etcdtui.text import clean, grouped
 
 NAMED = 3  # objects that a line names
-WIDTH = 58  # characters of a line of the summary, beside its label
+WIDTH = 52  # characters for the kinds in a line of the summary
 
 _REMARKS: Mapping[Reason, str] = {
     Reason.VOLUME_GONE: "Come back empty, for their volumes are gone",
@@ -25,7 +25,7 @@ _REMARKS: Mapping[Reason, str] = {
     Reason.VOLUME_DELETING: "The volume is being deleted; its policy Retain may still save it",
     Reason.NO_IMAGES: "Come back without pushed images; build or push them again",
     Reason.UNLINKED: "Lose their pull secrets; add them with oc secrets link",
-    Reason.NEW_TOKEN: "Get a new token",
+    Reason.NEW_TOKEN: "Get new tokens",
     Reason.SUSPENDED: "Come back suspended, for they may have finished since",
     Reason.VOLUME_KEPT: "Get their retained volumes again",
     Reason.FINISHED: "Not started again",
@@ -43,16 +43,20 @@ def name_target(decided: RecoverDecision) -> str:
     return f"{grouped(len(created))} objects{place}"
 
 
-def count_kinds(items: Sequence[Item], width: int = WIDTH) -> str:
-    """For example ``124: 80 Secret, 30 ConfigMap, 14 more``."""
-    text, rest = f"{grouped(len(items))}:", len(items)
-    for kind, count in Counter(item.kind for item in items).most_common():
+def count_kinds(items: Sequence[Item]) -> str:
+    """For example ``124 (80 Secret, 30 ConfigMap, 14 more)``, or ``2 Job``."""
+    kinds, rest = Counter(item.kind for item in items).most_common(), len(items)
+    if len(kinds) == 1:
+        return f"{grouped(rest)} {clean(kinds[0][0], 40)}"
+    text = ""
+    for kind, count in kinds:
         part = f" {grouped(count)} {clean(kind, 30)},"
         more = f" {grouped(rest - count)} more" if rest > count else ""
-        if rest < len(items) and len(text + part + more) > width:
-            return f"{text} {grouped(rest)} more"
+        if text and len(text + part + more) > WIDTH:
+            text += f" {grouped(rest)} more"
+            break
         text, rest = text + part, rest - count
-    return text.removesuffix(",")
+    return f"{grouped(len(items))} ({text.strip(' ,')})"
 
 
 def name_some(names: Sequence[str], most: int = NAMED) -> str:
@@ -112,5 +116,5 @@ def warn(decided: RecoverDecision) -> str:
     if line := next(describe(decided, _WARNINGS), ""):
         return line
     if refused := [item for item in decided.items if item.objection]:
-        return f"The server refused {counted(len(refused), 'object')} in a dry run. {refused[0].objection}"
+        return f"The server's dry run refused {name_some([str(item) for item in refused])}."
     return next(describe(decided, [reason for reason in _REMARKS if reason.fate is Fate.LOST]), "")

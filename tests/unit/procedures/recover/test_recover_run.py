@@ -147,7 +147,7 @@ def test_run_fails_if_its_only_object_is_refused_as_in_the_dry_run(world):
     world.api.objects[find_path(NAMESPACE)] = NAMESPACE
     world.reject("db", Invalid("webhook says no"))
     procedure = world.plan(wanted="secret")
-    assert procedure.decided.tried == 1 and "webhook says no" in procedure.warning
+    assert procedure.warning and "webhook says no" in " ".join(procedure.reasons)
     finished = world.run(procedure)
     assert (finished.ending, finished.code) == (Ending.FAILED, Refusal.ALL_REFUSED)
 
