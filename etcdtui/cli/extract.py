@@ -33,7 +33,6 @@ NAMED: Final = 5  # objects in one message
 _FIRST: Final = ("customresourcedefinitions", "namespaces", "serviceaccounts", "secrets", "configmaps")
 # The API server's own records, which it does not serve.
 _INTERNAL: Final = ("", "health", "masterleases", "peerserverleases", "ranges")
-_BUILT_IN: Final = (".k8s.io", ".openshift.io")
 
 
 def register(commands: Commands, shared: Shared) -> None:
@@ -85,15 +84,10 @@ def _run(options: argparse.Namespace) -> int:
 
 
 def is_selected(name: KeyName, what: str, namespace: str) -> bool:
-    """``what``: ``KIND[.GROUP][/NAME]``, or empty. The keys of built-in kinds have no group."""
+    """``what``: ``KIND[.GROUP][/NAME]``, or empty."""
     if (namespace and name.namespace != namespace) or (name.kind in _INTERNAL and not name.group):
         return False
-    if not what:
-        return True
-    resource, _, wanted = what.partition("/")
-    kind, _, group = resource.partition(".")
-    in_group = name.group.startswith(group) if name.group else "." not in group or group.endswith(_BUILT_IN)
-    return in_group and name.meant(kind, "", wanted or name.name)
+    return not what or name.matches(what)
 
 
 def _check_target(file: Path | None, with_secrets: bool) -> None:

@@ -40,6 +40,10 @@ class Parser(argparse.ArgumentParser):
             self._check_options(takewhile(lambda word: word not in self.commands, words))
         found, unknown = super().parse_known_args(args, namespace)
         self._check_options(unknown)
+        # Before Python 3.12.7 argparse drops an optional word that follows an option.
+        for action in self._get_positional_actions():
+            if unknown and action.nargs == "?" and getattr(found, action.dest) == action.default:
+                setattr(found, action.dest, unknown.pop(0))
         if unknown and not self.commands:  # else argparse shows the usage of etcdtui instead of this command
             self.error(f"unrecognized arguments: {' '.join(unknown)}")
         return found, unknown

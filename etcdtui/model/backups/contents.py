@@ -35,6 +35,15 @@ class KeyName:
             return False
         return singular(self.kind.rpartition("/")[2]) == singular(_SHORT.get(kind.lower(), kind.lower()))
 
+    def matches(self, what: str) -> bool:
+        """``what``: ``KIND[.GROUP][/NAME]``. The keys of built-in kinds have no group."""
+        resource, _, name = what.partition("/")
+        kind, _, group = resource.partition(".")
+        built_in = "." not in group or group.endswith((".k8s.io", ".openshift.io"))
+        return (self.group.startswith(group) if self.group else built_in) and self.meant(
+            kind, "", name or self.name
+        )
+
     def __str__(self) -> str:
         place = f"{self.namespace}/{self.name}" if self.namespace else self.name
         return clean(f"{self.kind} {place}".strip())
@@ -48,7 +57,7 @@ def key_name(key: str) -> KeyName:
     rest = parts[1:]
     group = rest.pop(0) if len(rest) > 2 and ("." in rest[0] or rest[0] in ("oauth", "authorization")) else ""
     kind = rest.pop(0)
-    if len(rest) > 2 or (kind == "services" and len(rest) > 1):
+    if len(rest) > 2 or (kind == "services" and not group and len(rest) > 1):
         kind = f"{kind}/{rest.pop(0)}"
     kind = _RENAMED.get(kind, kind)
     namespace = rest[0] if len(rest) > 1 else ""

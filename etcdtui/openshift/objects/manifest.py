@@ -14,6 +14,7 @@ _SERVER_FIELDS: Final = (
     "deletionGracePeriodSeconds", "managedFields", "selfLink",
 )  # fmt: skip
 _NO_TEXT_IN_GO: Final = re.compile(r"[yn]|[-+]?(0[box][\da-f_]+|[\d_.]+(e[-+]?\d+)?)", re.IGNORECASE)
+_COPIES: Final = re.compile(r"last-applied|original|token-secret\.value")
 _WEBHOOKS: Final = ("github", "gitlab", "bitbucket", "generic")
 # Where other kinds than Secret keep one. A list on the way stands for each of its items.
 _SECRET_PATHS: Final = {
@@ -33,7 +34,7 @@ def strip_server_fields(body: dict[str, Any]) -> dict[str, Any]:
 
 
 def mask_secrets(body: dict[str, Any]) -> dict[str, Any]:
-    """A copy that shows no secret. If it differs from ``body``, an API server refuses it."""
+    """A copy that shows no secret. An API server refuses it if a field of its own is masked."""
     masked, kind = deepcopy(body), str(body.get("kind"))
     if kind == "Secret":
         for part in ("data", "stringData"):
@@ -41,11 +42,14 @@ def mask_secrets(body: dict[str, Any]) -> dict[str, Any]:
                 masked[part] = dict.fromkeys(values, MASK) if isinstance(values, dict) else MASK
     for path in _SECRET_PATHS.get(kind, ()):
         _mask_path(masked, path.split("."))
-    annotations = masked.get("metadata", {}).get("annotations")
-    if masked != body and isinstance(annotations, dict):
+    if kind == "Template" and isinstance(objects := masked.get("objects"), list):
+        masked["objects"] = [mask_secrets(one) if isinstance(one, dict) else one for one in objects]
+    metadata = masked.get("metadata")
+    annotations = metadata.get("annotations") if isinstance(metadata, dict) else None
+    if isinstance(annotations, dict) and (kind == "Secret" or kind in _SECRET_PATHS or masked != body):
         for name, value in annotations.items():
-            # oc apply and its like keep a copy of the whole object here.
-            if str(value).lstrip().startswith("{") or name == "openshift.io/token-secret.value":
+            # oc apply and its like keep a copy of the object here, also of values that it no longer has.
+            if str(value).lstrip().startswith("{") or _COPIES.search(name):
                 annotations[name] = MASK
     return masked
 

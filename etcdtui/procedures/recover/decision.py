@@ -26,20 +26,24 @@ class Reason(StrEnum):
     NEW_TOKEN = "new-token"
     NO_IMAGES = "no-images"
     RANGE_SHARED = "range-shared"
+    NEWEST_VERSION = "newest-version"
     EXISTS = "exists"
     OTHER_RANGE = "other-range"
     GENERATED = "generated"
     OWNED = "owned"
     UNLINKED = "unlinked"
     FINISHED = "finished"
+    ONE_SHOT = "one-shot"
     WAS_DELETED = "was-deleted"
     UNREADABLE = "unreadable"
     NOT_SERVED = "not-served"
+    UNAVAILABLE = "unavailable"
     FORBIDDEN = "forbidden"
     DELETING = "deleting"
     OWNER_GONE = "owner-gone"
     VOLUME_TAKEN = "volume-taken"
     VOLUME_DELETING = "volume-deleting"
+    VOLUME_DELETED = "volume-deleted"
 
     @property
     def fate(self) -> Fate:
@@ -55,10 +59,11 @@ _FATES = {
         Reason.NEW_TOKEN,
         Reason.NO_IMAGES,
         Reason.RANGE_SHARED,
+        Reason.NEWEST_VERSION,
     },
     Fate.EXISTS: {Reason.EXISTS, Reason.OTHER_RANGE},
     Fate.LEFT: {Reason.GENERATED, Reason.OWNED, Reason.UNLINKED},
-    Fate.ENDED: {Reason.FINISHED, Reason.WAS_DELETED},
+    Fate.ENDED: {Reason.FINISHED, Reason.ONE_SHOT, Reason.WAS_DELETED},
 }
 
 

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple, Protocol
 
-from etcdtui.errors import Forbidden
+from etcdtui.errors import Forbidden, UnexpectedOutput, Unreachable
 from etcdtui.openshift.json_values import dict_at, dicts_at, text_at, value_at
 from etcdtui.openshift.objects.backup_objects import StoredObject
 from etcdtui.procedures.recover.bodies import (
@@ -16,7 +17,7 @@ from etcdtui.procedures.recover.bodies import (
     list_own_secrets,
     refer_to,
 )
-from etcdtui.procedures.recover.decision import Item, Reason, Stage
+from etcdtui.procedures.recover.decision import Fate, Item, Reason, Stage
 
 UID_RANGE = "openshift.io/sa.scc.uid-range"
 DEFINITION = "CustomResourceDefinition.apiextensions.k8s.io"
@@ -54,7 +55,7 @@ _GENERATED_KINDS = {
     "RangeAllocation.security.openshift.io", "IPAddress.networking.k8s.io", "CSINode.storage.k8s.io",
     "VolumeAttachment.storage.k8s.io", "CertificateSigningRequest.certificates.k8s.io",
     "OAuthAccessToken.oauth.openshift.io", "OAuthAuthorizeToken.oauth.openshift.io",
-    "InstallPlan.operators.coreos.com", "ClusterServiceVersion.operators.coreos.com",
+    "InstallPlan.operators.coreos.com",
 }  # fmt: skip
 _GENERATED_NAMES = {
     "ConfigMap": {"kube-root-ca.crt", "openshift-service-ca.crt"},
@@ -62,6 +63,10 @@ _GENERATED_NAMES = {
 }
 # A controller would make these anew but not the same: another password, an empty volume.
 _DATA = {"Secret", "ConfigMap", "PersistentVolumeClaim"}
+_OPERATOR, _SUBSCRIPTION = "ClusterServiceVersion.operators.coreos.com", "Subscription.operators.coreos.com"
+# Objects that are orders: to create one again would restore, migrate or build again.
+_ONE_SHOT = re.compile(r"(?!Scheduled)\w*(Backup|Build|Clone|Migration|Restore|Run|Snapshot|Workflow)\..*")
+_LAST_PHASES = ("Succeeded", "Failed", "Complete", "Completed")
 _JOB_ENDS = {"Complete", "Failed", "SuccessCriteriaMet", "FailureTarget"}
 
 
@@ -88,10 +93,7 @@ def decide_fates(objects: Sequence[StoredObject], present: Present) -> tuple[Ite
             items.append(Item(one.key, one.name.kind, one.name.name, Reason.UNREADABLE, detail=one.problem))
             continue
         ref, (stage, _) = refer_to(one.body), _PLACES[_rank(one.body)]
-        try:
-            reason, detail = judge.decide(one.body)
-        except Forbidden as error:
-            reason, detail = Reason.FORBIDDEN, error.right or error.message
+        reason, detail = judge.decide(one.body)
         items.append(Item(one.key, ref.kind, ref.name, reason, stage, detail, one.unknown))
     return tuple(items)
 
@@ -108,10 +110,13 @@ def judge_claim(claim: Body, volume: Body | None) -> Verdict:
     holder = dict_at(volume, "spec", "claimRef")
     if holder and (holder.get("namespace"), holder.get("name")) != (ref.namespace, ref.name):
         return Verdict(Reason.VOLUME_TAKEN, name)
-    retained = text_at(volume, "spec", "persistentVolumeReclaimPolicy") == "Retain"
-    if is_deleting(volume) or (holder.get("uid") and not retained):
+    if is_deleting(volume) or (holder.get("uid") and not _is_retained(volume)):
         return Verdict(Reason.VOLUME_DELETING, name)
     return Verdict(Reason.VOLUME_KEPT, name)
+
+
+def _is_retained(volume: Body) -> bool:
+    return text_at(volume, "spec", "persistentVolumeReclaimPolicy") == "Retain"
 
 
 def refer_to_volume(claim: Body) -> Ref:
@@ -127,7 +132,7 @@ def _is_finished(body: Body) -> bool:
     kind, status = refer_to(body).group_kind, dict_at(body, "status")
     if kind == "Pod":  # one that runs once may have ended after the backup, and cannot be suspended
         once = text_at(body, "spec", "restartPolicy") in ("Never", "OnFailure")
-        return once or status.get("phase") in ("Succeeded", "Failed")
+        return once or status.get("phase") in _LAST_PHASES
     ends = {one.get("type") for one in dicts_at(status, "conditions") if one.get("status") == "True"}
     if kind == "Job.batch" and ends & _JOB_ENDS:
         return True
@@ -141,6 +146,8 @@ def _get_range(namespace: Body) -> str:
 class _Judge:
     def __init__(self, chosen: Mapping[tuple[str, str, str], Body], present: Present) -> None:
         self._chosen, self._present = chosen, present
+        self._verdicts: dict[tuple[str, str, str], Verdict] = {}
+        self._failing: dict[str, Verdict] = {}  # by apiVersion
         self._defined = {
             f"{text_at(body, 'spec', 'names', 'kind')}.{text_at(body, 'spec', 'group')}"
             for (kind, _, _), body in chosen.items()
@@ -148,6 +155,25 @@ class _Judge:
         }
 
     def decide(self, body: Body) -> Verdict:
+        ref = refer_to(body)
+        if ref.identity not in self._verdicts:
+            self._verdicts[ref.identity] = Verdict(Reason.OWNER_GONE)  # for owners in a circle
+            self._verdicts[ref.identity] = self._failing.get(ref.version) or self._ask(body)
+        return self._verdicts[ref.identity]
+
+    def _ask(self, body: Body) -> Verdict:
+        """OpenShift's own kinds have another server, which may be down alone."""
+        ref = refer_to(body)
+        try:
+            return self._judge(body)
+        except Forbidden as error:
+            return Verdict(Reason.FORBIDDEN, error.right or error.message)
+        except (Unreachable, UnexpectedOutput):
+            if ref.version == "v1":
+                raise
+            return self._failing.setdefault(ref.version, Verdict(Reason.UNAVAILABLE, ref.version))
+
+    def _judge(self, body: Body) -> Verdict:
         ref = refer_to(body)
         if ref.group_kind in _GENERATED_KINDS:
             return Verdict(Reason.GENERATED)
@@ -163,6 +189,8 @@ class _Judge:
             return Verdict(Reason.WAS_DELETED)
         if _is_finished(body):
             return Verdict(Reason.FINISHED)
+        if _ONE_SHOT.fullmatch(ref.group_kind):
+            return Verdict(Reason.ONE_SHOT)
         return Verdict(Reason.DELETING) if live else self._judge_missing(body)
 
     def _find(self, ref: Ref) -> Body | None:
@@ -173,9 +201,16 @@ class _Judge:
         ref = refer_to(body)
         kind = ref.group_kind
         if ref.name in _GENERATED_NAMES.get(kind, ()):
-            own = list_own_secrets(body, "imagePullSecrets")
-            names = ", ".join(text_at(one, "name") for one in own)
-            return Verdict(Reason.UNLINKED, names) if own else Verdict(Reason.GENERATED)
+            own = _list_settings(body) if kind == "ServiceAccount" else []
+            return Verdict(Reason.UNLINKED, ", ".join(own)) if own else Verdict(Reason.GENERATED)
+        if kind == _OPERATOR:
+            copied = value_at(body, "metadata", "labels", "olm.copiedFrom")
+            subscribed = any(one[:2] == (_SUBSCRIPTION, ref.namespace) for one in self._chosen)
+            return (
+                Verdict(Reason.GENERATED)
+                if copied or subscribed
+                else Verdict(Reason.OWNER_GONE, "Subscription")
+            )
         if kind == "Secret" and is_generated_secret(body):
             return Verdict(Reason.GENERATED)
         if kind == "Endpoints":
@@ -185,7 +220,12 @@ class _Judge:
         for entry in dicts_at(body, "metadata", "ownerReferences"):
             owner = ref.refer_to_owner(entry)
             if entry.get("controller") and (kind not in _DATA or owner.kind == "Pod"):
-                there = self._find(owner) or self._chosen.get(owner._replace(namespace="").identity)
+                stored = self._chosen.get(owner.identity) or self._chosen.get(
+                    owner._replace(namespace="").identity
+                )
+                there = (
+                    self.decide(stored).reason.fate is not Fate.LOST if stored else self._present.find(owner)
+                )
                 return Verdict(Reason.OWNED if there else Reason.OWNER_GONE, f"{owner.kind} {owner.name}")
         return None
 
@@ -193,9 +233,13 @@ class _Judge:
         match refer_to(body).group_kind:
             case "PersistentVolumeClaim" if (volume := refer_to_volume(body)).name:
                 live = self._present.find(volume)
-                if live is None and volume.identity in self._chosen:
+                if live is None and _is_retained(self._chosen.get(volume.identity, {})):
                     return Verdict(Reason.VOLUME_KEPT, volume.name)
                 return judge_claim(body, live)
+            case "PersistentVolume" if not _is_retained(body):
+                return Verdict(Reason.VOLUME_DELETED)
+            case kind if kind == _SUBSCRIPTION:
+                return Verdict(Reason.NEWEST_VERSION, text_at(body, "status", "installedCSV"))
             case "Job.batch" if not value_at(body, "spec", "suspend"):
                 return Verdict(Reason.SUSPENDED)
             case "Secret" if body.get("type") == TOKEN:
@@ -207,6 +251,17 @@ class _Judge:
                     if _get_range(other) == wanted:
                         return Verdict(Reason.RANGE_SHARED, refer_to(other).name)
         return Verdict(Reason.MISSING)
+
+
+def _list_settings(account: Body) -> list[str]:
+    """What a person added to a service account that the cluster makes."""
+    secrets = (*list_own_secrets(account, "imagePullSecrets"), *list_own_secrets(account, "secrets"))
+    notes = dict_at(account, "metadata", "annotations")
+    return [
+        *(text_at(one, "name") for one in secrets),
+        *(name for name in notes if not name.startswith(("openshift.io/", "kubectl.kubernetes.io/"))),
+        *({"automountServiceAccountToken"} & account.keys()),
+    ]
 
 
 def _has_pushed_tags(stream: Mapping[str, Any]) -> bool:

@@ -90,10 +90,9 @@ class RecoverRequest:
             return {key_name(key) for key in self.keys}.__contains__
         if not (self.namespace or self.wanted):
             raise NotAllowed("Nothing is chosen.", "Name a namespace or an object.", code=Refusal.BAD_REQUEST)
-        kind, _, name = self.wanted.partition("/")
         return lambda key: (
             (key.namespace == self.namespace or (key.kind == "namespaces" and not self.namespace))
-            and (not kind or key.meant(kind, "", name or key.name))
+            and (not self.wanted or key.matches(self.wanted))
         )
 
     def _read(self, source: Source) -> list[StoredObject]:
@@ -181,7 +180,10 @@ def decide(source: Source, objects: Sequence[StoredObject], api: KubernetesApi) 
             "Nothing can be created.", " ".join(text.list_losses(decided)), code=Refusal.ALL_REFUSED
         )
     counts = " ".join(f"{label} {kinds}." for label, kinds in text.summarise(decided))
-    raise NothingToDo(f"Nothing has to be created. {counts}", "A live object is never overwritten.")
+    raise NothingToDo(
+        f"The cluster lacks nothing of this from {source.stamp}. {counts}",
+        "A live object is never overwritten. If something is missing, take an older backup: :backups",
+    )
 
 
 def _try_on_server(

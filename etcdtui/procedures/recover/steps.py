@@ -166,6 +166,8 @@ def _create(
             report, partial(create_object, live, item, bodies[item.key], report.before_change)
         )
         existed += outcome.existed
+        if outcome.refusal and ref.group_kind == "Namespace":  # nothing can be created in it
+            return CheckResult(False, f"{item}: {outcome.refusal}", code=Refusal.ALL_REFUSED)
         if outcome.refusal:
             refused.append(f"{item}: {outcome.refusal}")
         if outcome.renewed:

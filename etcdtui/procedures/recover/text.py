@@ -13,26 +13,30 @@ NAMED = 3  # objects that a line names
 WIDTH = 52  # characters for the kinds in a line of the summary
 
 _REMARKS: Mapping[Reason, str] = {
-    Reason.VOLUME_GONE: "Come back empty, for their volumes are gone",
-    Reason.OTHER_RANGE: "Has another UID range now, so pods may not read their old files",
-    Reason.RANGE_SHARED: "Gets its old UID range, which another namespace has now",
-    Reason.UNREADABLE: "Cannot be read",
-    Reason.NOT_SERVED: "Kind not served; install its operator or recover its CRD first",
-    Reason.FORBIDDEN: "You lack a right",
-    Reason.DELETING: "Still being deleted; plan again when they are gone",
-    Reason.OWNER_GONE: "Made by an owner that is gone; recover that",
-    Reason.VOLUME_TAKEN: "Another claim has the volume",
-    Reason.VOLUME_DELETING: "The volume is being deleted; its policy Retain may still save it",
-    Reason.NO_IMAGES: "Come back without pushed images; build or push them again",
-    Reason.UNLINKED: "Lose their pull secrets; add them with oc secrets link",
-    Reason.NEW_TOKEN: "Get new tokens",
-    Reason.SUSPENDED: "Come back suspended, for they may have finished since",
-    Reason.VOLUME_KEPT: "Get their retained volumes again",
-    Reason.FINISHED: "Not started again",
-    Reason.WAS_DELETED: "Were being deleted at the time of the backup",
+    Reason.VOLUME_GONE: "created empty, the volume is gone",
+    Reason.OTHER_RANGE: "has another UID range now, so pods may not read their old files",
+    Reason.RANGE_SHARED: "gets its old UID range, which another namespace has now",
+    Reason.UNREADABLE: "cannot be read",
+    Reason.NOT_SERVED: "kind not served. Install its operator, or recover its CRD first",
+    Reason.UNAVAILABLE: "the API does not answer for this kind. Recover again when it does",
+    Reason.FORBIDDEN: "you lack a right",
+    Reason.DELETING: "still being deleted. Plan again afterwards",
+    Reason.OWNER_GONE: "made by an owner that does not return. Recover that",
+    Reason.VOLUME_TAKEN: "another claim has the volume",
+    Reason.VOLUME_DELETING: "the volume is being deleted. The policy Retain may still save it",
+    Reason.VOLUME_DELETED: "its policy deleted the disk with it",
+    Reason.NO_IMAGES: "created without pushed images. Build or push them again",
+    Reason.NEWEST_VERSION: "may install a newer version of the operator",
+    Reason.UNLINKED: "made by the cluster without these settings. Add them again",
+    Reason.NEW_TOKEN: "created with a new token",
+    Reason.SUSPENDED: "created suspended, in case the work has finished since",
+    Reason.VOLUME_KEPT: "bound to the retained volume again",
+    Reason.FINISHED: "not started again",
+    Reason.ONE_SHOT: "not created, as that would run it again. etcdtui extract prints it",
+    Reason.WAS_DELETED: "being deleted at the time of the backup",
 }
 _WARNINGS = (Reason.VOLUME_GONE, Reason.OTHER_RANGE, Reason.RANGE_SHARED)
-_FOR_INFORMATION = (Reason.VOLUME_KEPT, Reason.FINISHED, Reason.WAS_DELETED)
+_FOR_INFORMATION = (Reason.VOLUME_KEPT, Reason.FINISHED, Reason.ONE_SHOT, Reason.WAS_DELETED)
 
 
 def name_target(decided: RecoverDecision) -> str:
@@ -82,7 +86,7 @@ def describe(decided: RecoverDecision, reasons: Sequence[Reason] = tuple(_REMARK
     for reason in reasons:
         if items := [item for item in decided.items if item.reason is reason]:
             names = [f"{item} ({clean(item.detail, 160)})" if item.detail else str(item) for item in items]
-            yield f"{_REMARKS[reason]}: {name_some(names)}."
+            yield f"{name_some(names)}: {_REMARKS[reason]}."
 
 
 def list_losses(decided: RecoverDecision) -> list[str]:
@@ -90,7 +94,7 @@ def list_losses(decided: RecoverDecision) -> list[str]:
     lines = list(describe(decided, [reason for reason in _REMARKS if reason not in _FOR_INFORMATION]))
     created = decided.list_items(Fate.CREATE)
     if cut := [f"{item} ({clean(', '.join(item.unknown), 80)})" for item in created if item.unknown]:
-        lines.append(f"Come back without fields that etcdtui does not know: {name_some(cut)}.")
+        lines.append(f"{name_some(cut)}: created without these fields, which etcdtui does not know.")
     return lines
 
 

@@ -17,13 +17,17 @@ PIECE = 4  # characters from which a word counts as a piece of a secret
 
 # Structures and bytes as Go prints them, and the value after "Invalid value: ".
 _QUOTED = re.compile(r'\{.*\}|\{.*|map\[.*\]|\[\d+(?: \d+)+\]|(?<= value: )"(?:[^"\\]|\\.)*"?', re.DOTALL)
+_INNERMOST = re.compile(r"\{[^{}]*\}")
 _WORD = re.compile(r"\\.|\w+")
 _CONTENTS = frozenset({"data", "stringData", "binaryData", "value", "tls"})
 
 
 def redact(message: str, body: Mapping[str, Any]) -> str:
-    message, values = _QUOTED.sub(HIDDEN, message[:LONGEST]), set(_list_contents(body))
-    secret = body.get("kind") == "Secret"
+    message, secret = message[:LONGEST], body.get("kind") == "Secret"
+    # The reasons between two structures stay, except for a Secret, whose braces may not pair up.
+    while not secret and _INNERMOST.search(message):
+        message = _INNERMOST.sub(HIDDEN, message)
+    message, values = _QUOTED.sub(HIDDEN, message), set(_list_contents(body))
     if secret:
         values |= {_decode(value) for value in values}
     for value in sorted(filter(None, map(str.strip, values)), key=len, reverse=True):

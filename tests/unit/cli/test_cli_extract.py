@@ -9,7 +9,7 @@ from base64 import b64encode
 import pytest
 import yaml
 
-from etcdtui.cli.main import main
+from etcdtui.cli.main import _parser, main
 from etcdtui.openshift.objects.encode import encode_value
 from etcdtui.openshift.objects.encryption import parse_keys
 from etcdtui.openshift.objects.manifest import MASK
@@ -180,3 +180,9 @@ def test_unreadable_configuration_has_no_keys(config):
 def test_configuration_may_be_yaml():
     config = make_config({("aesgcm", "1"): ONE})
     assert parse_keys(yaml.dump(json.loads(config)).encode()) == parse_keys(config) != []
+
+
+@pytest.mark.parametrize("words", [["secrets", "-n", "shop"], ["-n", "shop", "secrets"]])
+def test_kind_may_stand_before_or_after_an_option(words):
+    options = _parser().parse_args(["extract", "backup", *words])
+    assert (options.what, options.namespace) == ("secrets", "shop")

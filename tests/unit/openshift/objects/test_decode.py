@@ -180,6 +180,18 @@ def test_masked_object_shows_no_secret_and_leaves_the_original(body):
     assert json.dumps(body) == before
 
 
+@pytest.mark.parametrize(
+    "body",
+    [
+        {"kind": "Route", "metadata": {"annotations": {"last-applied-configuration": '{"key": "hunter2"}'}}},
+        {"kind": "Secret", "metadata": {"annotations": {"kapp.k14s.io/original-diff": "- value: hunter2"}}},
+        {"kind": "Template", "objects": [{"kind": "Secret", "stringData": {"password": "hunter2"}}, 5]},
+    ],
+)
+def test_secret_outside_its_own_field_is_masked(body):
+    assert "hunter2" not in dump_yaml(mask_secrets(body))
+
+
 def test_masked_secret_keeps_its_names():
     assert mask_secrets(SECRET)["data"] == {"password": MASK}
 

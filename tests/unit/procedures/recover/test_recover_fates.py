@@ -4,7 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.errors import Forbidden
+from etcdtui.errors import Forbidden, Unreachable
+from etcdtui.model.backups.contents import key_name
 from etcdtui.procedures.recover.bodies import TOKEN, list_attempts, prepare_body, release_volume
 from etcdtui.procedures.recover.decision import Fate, Reason
 from etcdtui.procedures.recover.fates import UID_RANGE, decide_fates
@@ -89,6 +90,12 @@ def end_job(condition):
         (CLAIM, [make_volume()], [], Reason.VOLUME_KEPT),
         (CLAIM, [], [make("PersistentVolume", "disk")], Reason.VOLUME_KEPT),
         (CLAIM, [], [], Reason.VOLUME_GONE),
+        (CLAIM, [make_volume("Delete")], [], Reason.VOLUME_GONE),
+        (make_volume("Delete"), [], [], Reason.VOLUME_DELETED),
+        (make("ServiceAccount", "builder", secrets=[{"name": "git"}]), [], [], Reason.UNLINKED),
+        (make("ServiceAccount", "default", automountServiceAccountToken=False), [], [], Reason.UNLINKED),
+        (make("Pod", "p", own(REPLICAS)), [REPLICAS], [], Reason.OWNER_GONE),
+        (make("Pod", "p", own(REPLICAS)), [REPLICAS, DEPLOYMENT], [], Reason.OWNED),
         (CLAIM, [], [make_volume(claim="other")], Reason.VOLUME_TAKEN),
         (CLAIM, [], [make_volume("Delete")], Reason.VOLUME_DELETING),
         (CLAIM, [], [make_volume(metadata=DELETED)], Reason.VOLUME_DELETING),
@@ -186,3 +193,39 @@ def test_service_gives_up_as_few_addresses_as_it_must(address, expected):
     service = make("Service", "web", spec={"clusterIP": address, "ports": [{"nodePort": 30080}]})
     specs = [body["spec"] for body, _ in list_attempts(service)]
     assert [(spec.get("clusterIP"), spec["ports"][0].get("nodePort")) for spec in specs] == expected
+
+
+@pytest.mark.parametrize(
+    ("kind", "reason"),
+    [
+        ("VirtualMachineRestore", Reason.ONE_SHOT),
+        ("VolumeSnapshot", Reason.ONE_SHOT),
+        ("ScheduledBackup", Reason.MISSING),
+    ],
+)
+def test_object_that_orders_one_action_is_not_created(kind, reason):
+    spec = {"group": "example.com", "names": {"kind": kind}}
+    definition = make("CustomResourceDefinition", "orders.example.com", spec=spec)
+    order = replace(store(WIDGET), body=WIDGET | {"kind": kind})
+    assert decide_fates([store(definition), order], ListedObjects(StoringApi()))[-1].reason is reason
+
+
+def test_group_that_does_not_answer_loses_only_its_own_objects():
+    api = StoringApi()
+    get = api.get
+
+    def fail(path):
+        if "example.com" in path:
+            raise Unreachable("503")
+        return get(path)
+
+    api.get = fail
+    assert [item.reason for item in judge([SECRET, WIDGET], api).values()] == [
+        Reason.MISSING,
+        Reason.UNAVAILABLE,
+    ]
+
+
+def test_custom_resource_called_service_is_in_its_namespace():
+    name = key_name("/kubernetes.io/serving.knative.dev/services/shop/web")
+    assert (name.kind, name.namespace) == ("services", "shop") and name.matches("service.serving/web")

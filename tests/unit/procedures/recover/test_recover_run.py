@@ -20,6 +20,7 @@ from etcdtui.procedures.recover.plan import RecoverRequest
 from etcdtui.procedures.states import Ending, GateKind
 from etcdtui.refusals import Refusal
 from etcdtui.remote.kubernetes.errors import Request, refusal
+from etcdtui.remote.kubernetes.redaction import redact
 from tests.procedures import FakeWorld, plan_of, run
 from tests.support.prechecks.routine import make_verified_backup
 from tests.support.prechecks.scene import Confirmer
@@ -141,6 +142,16 @@ def test_refused_object_is_reported_and_the_others_go_on(world, error):
     assert finished.ending is Ending.DONE and finished.left
     assert "webhook says no" in finished.next_steps[0]
     assert world.list_created() == ["shop", "reader", "data", "web", "one"]
+
+
+def test_run_stops_if_the_namespace_is_refused(world):
+    world.reject("shop", Invalid("webhook says no"))
+    assert world.run(world.plan()).ending is not Ending.DONE and not world.list_created()
+
+
+def test_refusal_keeps_its_reasons_between_two_structures():
+    said = redact('spec.clusterIPs: []string{"10.0.0.7"}: already allocated, spec.ports: []int{1}: taken', {})
+    assert "already allocated" in said and "10.0.0.7" not in said
 
 
 def test_run_fails_if_its_only_object_is_refused_as_in_the_dry_run(world):
