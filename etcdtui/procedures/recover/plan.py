@@ -164,8 +164,7 @@ def decide(source: Source, objects: Sequence[StoredObject], api: KubernetesApi) 
     live = ListedObjects(api)
     if not live.serves("v1", "Namespace"):
         raise NotAllowed(
-            "This API does not list its kinds, so nothing can be created in it. The demo's imitation is such "
-            "an API.",
+            "This API does not list its kinds, so nothing can be created in it.",
             _EXTRACT,
             code=Refusal.NO_API,
         )
