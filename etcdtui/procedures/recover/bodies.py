@@ -107,7 +107,7 @@ def prepare_body(stored: Body, reason: Reason, find: Callable[[Ref], Body | None
 
 
 def list_attempts(body: Body) -> Iterator[tuple[Body, str]]:
-    """The bodies to try in turn, each with what it gets anew: a Service keeps its addresses if free."""
+    """The bodies to try in turn, each with what is new in it: a Service keeps its addresses if free."""
     yield body, ""
     if refer_to(body).group_kind != "Service":
         return

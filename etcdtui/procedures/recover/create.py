@@ -18,7 +18,7 @@ TRIES = 3  # of a write that ends in a server error: a webhook that is down answ
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """``refusal``: why it is not there. ``existed``: it was there already. ``renewed``: what it got anew."""
+    """``refusal``: why it is not there. ``existed``: it was there already. ``renewed``: what is new in it."""
 
     refusal: str = ""
     existed: bool = False

@@ -61,7 +61,7 @@ _GENERATED_NAMES = {
     "ConfigMap": {"kube-root-ca.crt", "openshift-service-ca.crt"},
     "ServiceAccount": {"default", "builder", "deployer"},
 }
-# A controller would make these anew but not the same: another password, an empty volume.
+# A controller would make these again, but not the same: another password, an empty volume.
 _DATA = {"Secret", "ConfigMap", "PersistentVolumeClaim"}
 _OPERATOR, _SUBSCRIPTION = "ClusterServiceVersion.operators.coreos.com", "Subscription.operators.coreos.com"
 # Objects that are orders: to create one again would restore, migrate or build again.
