@@ -18,8 +18,6 @@ if TYPE_CHECKING:
     from etcdtui.model.cluster.view import ClusterView
     from etcdtui.model.diagnosis.report import Examination
 
-BRIEF = 2.0  # seconds
-
 
 def register(commands: Commands, shared: Shared) -> None:
     """``etcdtui diagnose``."""
@@ -49,11 +47,11 @@ def _run(options: argparse.Namespace) -> int:
         cluster.profile()  # first: the processes of the other questions would stand in it as load
         if options.audit:
             cluster.read_audit()
-        # A slow cluster answers the probes late, and the profile has explained that.
-        explained = find_bottlenecks(view := cluster.view())
-        brief = explained and all(row.well or row.member.id in explained for row in member_rows(view))
-        patience = BRIEF if brief else LONGEST
-        view = diagnose_members(cluster, patience, also=[member.id for member in members])
+        view = cluster.view()
+        explained = {one for one, found in find_bottlenecks(view).items() if found.sure is not Sure.UNSURE}
+        # A slow cluster answers probes late: they are left out where the profile explains all that is seen.
+        if not explained or not all(row.well or row.member.id in explained for row in member_rows(view)):
+            view = diagnose_members(cluster, also=[member.id for member in members])
     finally:
         cluster.close()
     unprobed = Probe(began=view.profile.at if view.profile else view.now, took=0.0)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future, wait
 from dataclasses import replace
 from functools import partial
@@ -27,7 +27,7 @@ from etcdtui.model.cluster.profile import (
     SlowRange,
     WriteSample,
 )
-from etcdtui.model.cluster.slowness import PROMPT, may_run, writes_much
+from etcdtui.model.cluster.slowness import LOOP, PROMPT, may_run, writes_much
 from etcdtui.model.members import DiskMetrics
 from etcdtui.monitoring.gateway_connection import open_pipe
 from etcdtui.monitoring.hosts.query_host import QueryHost
@@ -72,7 +72,8 @@ def take_profile(
         for other in rows
         if row.member.id in own and other is not row
     }
-    parts: list[Future[Any]] = [*measured, *loaded, *trips.values()]
+    early = _start(partial(_watch_if_busy, cluster, through))
+    parts: list[Future[Any]] = [*measured, *loaded, *trips.values(), early]
     wait(parts, LONGEST)
     pings = {
         row.member.id: done.result()[1]
@@ -91,7 +92,9 @@ def take_profile(
         if source in ways and _has_result(trip)
     ]
     busy = [row for row, one in zip(rows, members, strict=True) if one.metrics and writes_much(one.metrics)]
-    writes = _watch_writes(through[busy[0].member.id], busy[0]) if busy else None
+    writes = early.result() if _has_result(early) else None
+    if busy and writes is None:
+        writes = _watch_writes(through[busy[0].member.id], busy[0])
     return Profile(clock(), tuple(members), tuple(links), writes)
 
 
@@ -207,6 +210,17 @@ def _read_load(cluster: ProbedCluster, row: MemberHealth, clock: Callable[[], fl
                 cluster.objects().text(path, pod_containers.queries()[0]).split("\n"), clock()
             )
     return load, ranges
+
+
+def _watch_if_busy(cluster: ProbedCluster, through: Mapping[int, QueryHost | None]) -> WriteSample | None:
+    """Within the window, where the revision shows many writes before the metrics do."""
+    before = {row.member.id: row.status.revision for row in member_rows(cluster.view()) if row.status}
+    time.sleep(WINDOW - WATCH)
+    for row in member_rows(cluster.view()):
+        grown = row.status.revision - before.get(row.member.id, row.status.revision) if row.status else 0
+        if grown >= 2 * LOOP:  # statuses come each second, so these are up to two seconds apart
+            return _watch_writes(through.get(row.member.id), row)
+    return None
 
 
 def _watch_writes(query_host: QueryHost | None, row: MemberHealth) -> WriteSample | None:
