@@ -32,13 +32,13 @@ from tests.waiting import GIVE_UP
 ROOT = Path(__file__).parents[2]
 HOST = "masternode2"
 
-# Replaces the hosts' sudo: can stall a transfer after a number of bytes, and simulate a full disk.
+# Replaces the hosts' sudo: can simulate a full disk, and stall a snapshot's transfer at an offset. Every
+# attempt stalls there until the test lifts it, so an attempt that is lost does not use the fault up.
 FAULTY = """#!/bin/sh
-case "$3,$5" in
-  sh,*"dd if="*)
+case "$3,$6,$7" in
+  sh,send-file,*.db)
     if at=$(cat {folder}/drop 2>/dev/null); then
-      rm {folder}/drop
-      "$@" | head -c "$at"
+      "$@" | head -c $((at - $8 * 1048576))
       exec sleep 60
     fi ;;
   */cluster-backup.sh,*)

@@ -72,7 +72,7 @@ def test_a_line_that_drops_at_10_50_and_99_percent(ground: Ground) -> None:
     drops: list[tuple[int, int]] = []  # bytes that had come, bytes of the file
 
     def stands(event: Event) -> bool:
-        if not isinstance(event, Progress) or event.step != "bring" or not event.total or drop.exists():
+        if not isinstance(event, Progress) or event.step != "bring" or not event.total:
             return False
         return len(drops) < 3 and event.measured == _until(event.total, shares[len(drops)])
 
@@ -81,9 +81,10 @@ def test_a_line_that_drops_at_10_50_and_99_percent(ground: Ground) -> None:
         assert event.measured is not None and event.total is not None
         drops.append((event.measured, event.total))
         if len(drops) < 3:
-            again = _until(event.total, shares[len(drops)]) - event.measured // BLOCK * BLOCK
-            drop.write_text(str(again))
+            drop.write_text(str(_until(event.total, shares[len(drops)])))
             take.when.append((stands, cut))
+        else:
+            drop.unlink()
         ground.lab.do("stop-ssh", HOST)
         ground.lab.do("start-ssh", HOST)
 
@@ -119,6 +120,7 @@ def test_a_snapshot_that_changes_while_it_is_fetched(ground: Ground, first: str)
         with (ground.on_host / f"snapshot_{take.stamp}.db").open("r+b") as file:
             file.seek(9000)
             file.write(b"changed under us")
+        (ground.folder / "drop").unlink()
         ground.lab.do("stop-ssh", HOST)
         ground.lab.do("start-ssh", HOST)
 

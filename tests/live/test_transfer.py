@@ -139,7 +139,7 @@ def test_a_host_that_stays_away_is_given_up_and_the_rest_comes_later(tmp_path, s
             fetch_one(runner, str(source), target, size=SIZE, progress=tell, patience=1.0)
         assert "the next attempt continues there" in failed.value.hint
         kept = target.with_name(target.name + ".part").stat().st_size
-        assert kept >= half and not target.exists()
+        assert kept >= half // BLOCK * BLOCK and not target.exists()  # each attempt begins at a whole block
         server.start()
         runner.reconnect()
         told: list[Moved] = []
