@@ -30,7 +30,8 @@ def register(commands: Commands, shared: Shared) -> None:
     demo.add_argument("--nodes", type=int, metavar="N", help=f"{NODES} unless told")
     demo.add_argument("--etcd-dir", type=local_path, metavar="DIR", help="other etcd binaries")
     eras = "whose scripts, pods and operators: 4.5, 4.10, 4.12, 4.16 (unless told), 4.19, newest"
-    demo.add_argument("--era", default="4.16", metavar="RELEASE", help=eras)
+    demo.add_argument("--release", dest="era", default="4.16", metavar="RELEASE", help=eras)
+    demo.add_argument("--era", default=argparse.SUPPRESS, help=argparse.SUPPRESS)  # its former name
     demo.add_argument("--ssh-server", choices=("auto", "openssh", "builtin"), default="auto")
     demo.add_argument(
         "--no-ssh",

@@ -78,11 +78,13 @@ def _parser(called: str) -> argparse.ArgumentParser:
         help="how long machines and operators take; 1 unless told",
     )
     start.add_argument(
-        "--era",
+        "--release",
+        dest="era",
         default=eras.DEFAULT.name,
         choices=list(eras.ERAS),
         help=f"of which release scripts, pods and operators are; {eras.DEFAULT.name} unless told",
     )
+    start.add_argument("--era", choices=list(eras.ERAS), default=argparse.SUPPRESS, help=argparse.SUPPRESS)
     start.add_argument(
         "--timezone",
         default="",

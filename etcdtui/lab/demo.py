@@ -43,7 +43,7 @@ class Lab:
         self._words = ["--ssh", ssh, "--keys", str(keys)]
         self._words += ["--nodes", str(nodes)] if nodes is not None else []
         self._words += ["--topology", topology] if topology else []
-        self._words += ["--pace", str(pace), "--era", era, "--timezone", timezone]
+        self._words += ["--pace", str(pace), "--release", era, "--timezone", timezone]
         self._words += ["--until-stdin-closes"]
         if etcd_dir is not None:
             self._words += ["--etcd-dir", str(etcd_dir)]
