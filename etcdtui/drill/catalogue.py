@@ -173,7 +173,7 @@ DRILLS: tuple[Drill, ...] = (
         hurt=(Do("machine-api-off"), Do("destroy-node", M3)),
         causes={M3: (Cause.NODE_DOWN, Cause.MACHINE_GONE)},
         cure="Remove the member first (X). Then the technician installs the spare machine as masternode3 "
-        "(build-node masternode3), and its certificate requests are approved (:requests).",
+        "(build-node masternode3), and its certificate requests are approved (:csr).",
         dangers=_REPLACING,
         down=frozenset({M3}),
         lost=frozenset({M3}),

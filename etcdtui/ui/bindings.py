@@ -145,7 +145,7 @@ RESTORE_BACKUP = [
     _key("d", "details", "Details", "Everything known about it; copy it here, verify it", show=True),
 ]
 RESTORE_HOST = [_key("e", "export", "Export plan", "Write the whole plan to a file", show=True)]
-PUT_BACK = _key("B", "put_back", "Put back…", "Undo this restore; shows the plan first", show=True)
+PUT_BACK = _key("B", "put_back", "Undo…", "Undo this restore; shows the plan first", show=True)
 
 ALL = _key("a", "all", "All", "Also the commands that only read something", show=True)
 AGAIN = _key("r", "again", "Again", "Read it again", show=True)

@@ -73,8 +73,8 @@ COMMANDS = (
         aliases=("u",), changes_cluster=True,
     ),
     Command(
-        "requests", "requests", "Review and approve certificate requests of nodes", aliases=("csr", "csrs"),
-        changes_cluster=True,
+        "csr", "requests", "Review and approve certificate requests of nodes",
+        aliases=("requests", "csrs", "c"), changes_cluster=True,
     ),
     Command(
         "defrag", "defragment", "Defragment the members; shows the plan first", aliases=("defragment",),
@@ -87,9 +87,12 @@ COMMANDS = (
     Command(
         "prune", "prune", "Delete old backups by the rules; shows them first", changes_cluster=True,
     ),
-    Command("putback", "put_back", "Undo a restore; shows the plan first", changes_cluster=True),
+    Command(
+        "undo", "put_back", "Undo a restore; shows the plan first", aliases=("putback",),
+        changes_cluster=True,
+    ),
     Command("resume", "resume", "Continue or abandon what was interrupted", changes_cluster=True),
-    Command("debts", "debts", "Is the quorum guard still off? Turns it on", aliases=("guard", "g")),
+    Command("guard", "debts", "Is the quorum guard still off? Turns it on", aliases=("debts", "g")),
     Command("members", "go_to(1)", "The members of the cluster", "1", aliases=("m",)),
     Command("latency", "go_to(2)", "How long reads take, and the disks", "2", aliases=("l",)),
     Command("backups", "go_to(3)", "The backups in all places", "3", aliases=("snapshots",)),

@@ -468,11 +468,30 @@ async def test_the_footer_has_the_upload_key_only_when_a_store_lacks_a_backup(tm
 
 @pytest.mark.parametrize(
     ("typed", "found"),
-    [("snapshot", "backup"), ("csr", "requests"), ("logs", "logs"), ("describe", "diagnose"), ("@", None)],
+    [("snapshot", "backup"), ("requests", "csr"), ("logs", "logs"), ("describe", "diagnose"), ("@", None)],
 )
 def test_aliases(typed: str, found: str | None) -> None:
     command = find_name(typed)
     assert (command.name if command else None) == found
+
+
+RELEASED = (
+    "diagnose/describe fix logs details mark replace lead marks backup/b/snapshot/save restore "
+    "maintenance/reboot/drain upload/u requests/csr/csrs defrag/defragment leftovers prune putback resume "
+    "debts/guard members/m latency/l backups/snapshots findings/f find hashes/hashkv health/h "
+    "journal/j/history export/incident log/audit trust pause refresh/r theme help/? manual/docs "
+    "quit/q/q!/exit"
+)
+
+
+def test_every_released_name_and_prefix_finds_the_same_command() -> None:
+    released = [names.split("/") for names in RELEASED.split()]
+    for word in {name[:end] for names in released for name in names for end in range(1, len(name) + 1)}:
+        exact = [names for names in released if word in names]
+        meant = exact or [names for names in released if any(name.startswith(word) for name in names)]
+        if len(meant) == 1:
+            command = find_name(word)
+            assert command is not None and meant[0][0] in (command.name, *command.aliases), word
 
 
 @pytest.mark.parametrize(

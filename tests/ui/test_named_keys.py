@@ -46,8 +46,8 @@ def test_keys_and_commands_in_findings_and_advice_exist() -> None:
 
 @pytest.mark.parametrize("key", WriteKey)
 def test_a_write_key_is_one_that_read_only_mode_refuses(key: WriteKey) -> None:
-    # The question of :debts opens in read-only mode too, and says there that it can do nothing.
-    assert key.key in REFUSED | {":debts"}
+    # The question of :guard opens in read-only mode too, and says there that it can do nothing.
+    assert key.key in REFUSED | {":guard"}
     assert key.shown(True) not in REFUSED and page(key.page)
 
 

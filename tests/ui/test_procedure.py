@@ -540,7 +540,7 @@ async def test_a_failure_that_can_be_gone_on_with_says_so_and_a_lone_enter_is_en
         await it.press("enter")
         said = (
             "The restored etcd was started on masternode1, though the script failed. Go on: etcd is checked "
-            "next, then missing manifests are put back. Or stop here, and :putback puts everything back. "
+            "next, then missing manifests are put back. Or stop here, and :undo puts everything back. "
             "cluster-restore.sh on masternode1 ended with exit code 1."
         )
         await it.emit([StepChanged("take", StepState.FAILED, said, (Choice.GO, Choice.STOP))])

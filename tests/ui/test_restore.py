@@ -379,7 +379,7 @@ async def test_an_unfinished_restore_is_said_first() -> None:
         await advised(it)
         said = " ".join(it.text.split())
         assert said.index(begun) < said.index("NO. ")
-        assert ":putback undoes it." in said
+        assert ":undo reverts it." in said
 
 
 async def test_it_is_gone_in_read_only_mode() -> None:
@@ -499,9 +499,9 @@ async def test_the_journal_offers_it_on_a_restore_alone(tmp_path: Path) -> None:
     async with driven(procedures=procedures) as it:
         await it.press("J")
         await it.until(lambda: "Restore prod" in it.text)
-        assert "Put back" not in it.text.splitlines()[-1]
+        assert "Undo" not in it.text.splitlines()[-1]
         await it.press("j")
-        assert "B Put back" in it.text.splitlines()[-1]
+        assert "B Undo" in it.text.splitlines()[-1]
         await it.press("B")
         await it.until(lambda: it.screen_name == "ProcedureScreen")
         assert procedures.asked == ["what to put back restore-1", UndoRequest("restore-1")]

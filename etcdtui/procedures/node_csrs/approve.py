@@ -32,7 +32,7 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.text import age, clean, counted, listed
 
 ROUND = 3  # requests shown at a time, so that each can be read completely
-SERVING_NEXT = "In a minute or two each node requests its serving certificate: :requests again"
+SERVING_NEXT = "In a minute or two each node requests its serving certificate: :csr again"
 PAUSE = 2.0  # seconds between two polls
 
 

@@ -35,7 +35,7 @@ from etcdtui.text import clean
 
 BUILD = 1800.0  # seconds for a machine to be created and to boot
 JOIN = 600.0
-_ABANDON = "Stop, abandon this run (:resume), and turn the quorum guard on (:debts)."
+_ABANDON = "Stop, abandon this run (:resume), and turn the quorum guard on (:guard)."
 
 
 def steps(decided: ReplaceDecision) -> tuple[Step, ...]:

@@ -65,8 +65,8 @@ def guard_off(
         ask=unless(_guard_is(off=True), gate),
         prechecks=prechecks,
         already_done=_guard_is(off=True),
-        cancel="Once turned off, the quorum guard stays off; :debts turns it on.",
-        changes=(Change("the quorum guard is turned off", ":debts turns it on again"),),
+        cancel="Once turned off, the quorum guard stays off; :guard turns it on.",
+        changes=(Change("the quorum guard is turned off", ":guard turns it on again"),),
         skippable=False,
     )
 

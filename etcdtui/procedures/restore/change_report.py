@@ -24,7 +24,7 @@ KINDS = (*RESTORES, UNDOING)
 
 NOTHING = "It has changed nothing on any host."
 UNREADABLE = "What it changed is not known: its record is incomplete. See its commands."
-UNDO = "To undo it: abandon it, then :putback."
+UNDO = "To undo it: abandon it, then :undo."
 ONWARD = "Resume it to move back the rest (:resume)."
 BY_HAND = (
     "By hand: first stop etcd on every host (manifest moved away, containers ended), then follow each list "
@@ -51,7 +51,7 @@ def lines(run: RunRecord, *, read_only: bool = False) -> list[str]:
         return [UNREADABLE if changes is None else NOTHING]
     # While the restored cluster runs, its files must not be moved by hand.
     by_hand = run.ending is not Ending.DONE
-    putback = WriteKey.UNDO_RESTORE.shown(read_only)
+    undo = WriteKey.UNDO_RESTORE.shown(read_only)
     out = ["What it changed, and how to undo that:" if by_hand else "What it changed:"]
     for host, there in _by_host(changes):
         out.append(f"  {host or 'through the API'}")
@@ -60,10 +60,10 @@ def lines(run: RunRecord, *, read_only: bool = False) -> list[str]:
             if change.undo and by_hand:
                 out.append(f"      undo: {change.undo}")
     if by_hand and _to_undo(changes):
-        step_by_step = f"etcdtui does all of that step by step: {putback}."
+        step_by_step = f"etcdtui does all of that step by step: {undo}."
         out.append(f"  {step_by_step if run.kind in RESTORES else ONWARD} {BY_HAND}")
     elif _to_undo(changes) and run.kind in RESTORES:
-        out.append(f"  To undo the whole restore: {putback}.")
+        out.append(f"  To undo the whole restore: {undo}.")
     return out
 
 

@@ -71,6 +71,6 @@ def refuse_undone(restore: RunRecord, runs: Iterable[RunRecord], now: float) -> 
     if newest is not None and newest.began > restore.began:
         raise NotAllowed(
             f"“{clean(newest.title)}” came after it, and has to be undone first.",
-            ":putback undoes the newest one.",
+            ":undo reverts the newest one.",
             code=Refusal.UNFINISHED_RUN,
         )

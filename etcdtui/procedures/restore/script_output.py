@@ -22,7 +22,7 @@ _PROGRESS = re.compile(
 SCRIPT_STEP: Final = "restore"
 """Key of the step that runs the script."""
 
-UNDO = "To undo it: stop here, then :putback."
+UNDO = "To undo it: stop here, then :undo."
 
 KNOWN = {
     "This script must be run as root": "sudo did not make it root",

@@ -343,6 +343,6 @@ class Control:
 
     def _abandoned(self, run: Interrupted, rest: Sequence[Interrupted]) -> None:
         if run.puts_back:
-            words = "What it moved away stays there. :putback puts everything back."
+            words = "What it moved away stays there. :undo puts everything back."
             self.app.notify(words, timeout=12, markup=False)
         self._interrupted(rest)

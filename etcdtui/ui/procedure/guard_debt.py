@@ -77,6 +77,6 @@ class GuardReminders:
             if choice == "pay":
                 self.control.plan(lambda: requests.turn_guard_on(debt))
             else:
-                self.app.notify(":debts asks again.", timeout=4, markup=False)
+                self.app.notify(":guard asks again.", timeout=4, markup=False)
 
         self.app.push_screen(question, chosen)

@@ -80,7 +80,7 @@ class RestoreActions(BaseApp):
             (
                 "To undo it, it is abandoned for good. Then the plan is shown; nothing moves before you "
                 "confirm.",
-                "The cluster stays locked for others. :putback shows the plan again.",
+                "The cluster stays locked for others. :undo shows the plan again.",
             ),
             (
                 Option("leave", "l", "Leave it"),

@@ -98,7 +98,7 @@ def advice(offer: Offer, *, details: bool) -> list[Paragraph]:
 
 
 def _begun(sentence: str) -> list[Paragraph]:
-    words = f"{clean(sentence, 400)} :resume continues it, :putback undoes it."
+    words = f"{clean(sentence, 400)} :resume continues it, :undo reverts it."
     return [Paragraph((("▲ ", Role.BAD), (words, Role.BAD)), 2), Paragraph(())]
 
 

@@ -44,7 +44,7 @@ def etcd_step(decided: RestoreDecision) -> Step:
             ETCD_WITHIN,
             usual_seconds=60.0,
             alternatives=f"Keep waiting, or read its log on {host} (sudo crictl ps -a, sudo crictl logs ID). "
-            "To undo the restore: stop here, then :putback.",
+            "To undo the restore: stop here, then :undo.",
         ),
         estimate=60.0,
         skippable=False,

@@ -242,7 +242,7 @@ def next_steps(decided: RestoreTargets) -> list[str]:
     them = "it" if len(decided.off) == 1 else "them"
     rebuild = (
         f"Rebuild {off} with empty disks. Keep {them} off until then.",
-        "Approve the certificate requests: :requests, twice for each node",
+        "Approve the certificate requests: :csr, twice for each node",
         "Take a backup: b",
     )
     kept = [f"{clean(decided.safety_copy)} on {decided.recovery.host}"]
@@ -257,7 +257,7 @@ def what_is_left(decided: RestoreTargets, world: StepContext) -> list[str]:
     if decided.off:
         said.append(
             f"Keep {listed([m.host for m in decided.off])} off until rebuilt with empty disks; then approve "
-            "the certificate requests (:requests), and take a backup.",
+            "the certificate requests (:csr), and take a backup.",
         )
     if past.behind:
         left = "; ".join(f"{name} ({how})" for name, how in to_restart(decided, world).items())

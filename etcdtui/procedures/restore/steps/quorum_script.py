@@ -53,7 +53,7 @@ def _run(decided: QuorumDecision) -> Step:
             f"Continue {decided.cluster} with the data of {host} alone? Lost: {decided.lost.rstrip('.')}.",
             facts=(
                 ("Data", f"revision {grouped(decided.revision)}"),
-                ("Undo", ":putback, as long as the copied data is kept"),
+                ("Undo", ":undo, as long as the copied data is kept"),
             ),
             command=shlex.join((*recovery.layout.sudo, decided.script)),
             action="Restore",

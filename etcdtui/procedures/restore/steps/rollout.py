@@ -79,7 +79,7 @@ def _guard_off() -> Step:
         ask=None,
         estimate=5.0,
         changes=(
-            Change("the quorum guard was turned off", ":debts turns it on again, as does a later start"),
+            Change("the quorum guard was turned off", ":guard turns it on again, as does a later start"),
         ),
     )
 

@@ -59,7 +59,7 @@ _COPY = script("restore/copy")
 _LIST = 'ls -A -- "$1"'
 
 _SAFE = script("restore/safety_copy")
-ANEW = "Stop here, then :putback, and plan again."
+ANEW = "Stop here, then :undo, and plan again."
 
 
 def copy_to_host_steps(decided: RestoreDecision) -> tuple[Step, ...]:
@@ -176,7 +176,7 @@ def _gate(decided: RestoreDecision, lost: str) -> Gate:
         f"Restore {decided.named} to {backup.when}? You lose {lost.rstrip('.')}.",
         facts=(
             ("Backup", f"{backup.stamp}, verified, revision {grouped(backup.revision)}"),
-            ("Undo", ":putback, as long as the copied data is kept"),
+            ("Undo", ":undo, as long as the copied data is kept"),
         ),
         command=shlex.join(command(decided)),
         action="Restore",
@@ -296,7 +296,7 @@ def safety_copy_matches(world: StepContext, decided: RestoreTargets) -> CheckRes
         return CheckResult(
             False,
             f"{recovery.data} on {host} is already that of this restore: the script is not run over it. "
-            "Stop here, then :putback restores the old data.",
+            "Stop here, then :undo restores the old data.",
         )
     if state.kept and (state.data or not state.safe):
         # The script would delete it, and an undo would take it for the data before this restore.

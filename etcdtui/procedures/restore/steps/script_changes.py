@@ -13,7 +13,7 @@ from etcdtui.procedures.restore.script_output import ScriptProgress, heard
 from etcdtui.procedures.restore.steps.moved_files import DATA, data_moved, manifest_moved
 
 COPY_RATE = 100 << 20  # bytes per second for a copy within a host, for estimates
-HALFWAY = "The script stops halfway. To undo what it did: :putback."
+HALFWAY = "The script stops halfway. To undo what it did: :undo."
 
 
 def script_estimate(decided: RestoreTargets) -> float:
@@ -25,7 +25,7 @@ def script_changes(decided: RestoreTargets) -> tuple[Change, ...]:
     """The changes of a completed script."""
     if isinstance(decided, QuorumDecision):
         said = f"etcd continues in the old data; a copy of before is in {decided.previous_data}"
-        undo, recovery = "the copy is put back by :putback alone", decided.recovery
+        undo, recovery = "the copy is put back by :undo alone", decided.recovery
         places = (decided.previous_data,)
         return (Change(said, undo, recovery.host, turn=DATA, path=recovery.data, places=places),)
     return (_data(decided), *_manifests(decided))

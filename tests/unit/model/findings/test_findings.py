@@ -307,7 +307,7 @@ def test_nodes_operators_and_pods() -> None:
 
 def test_a_guard_that_is_off() -> None:
     told = one(healthy(api=api(guard_off=True)), "guard")
-    assert told.severity is Severity.WARNING and ":debts" in told.next_step
+    assert told.severity is Severity.WARNING and ":guard" in told.next_step
     assert not [f for f in found(healthy(api=api())) if f.key == "guard"]
 
 
@@ -642,7 +642,7 @@ def test_only_a_member_on_a_host_that_answers_is_named() -> None:
 
 def test_certificate_requests_that_wait() -> None:
     finding = one(healthy(api=api(pending_csrs=2)), "csrs")
-    assert finding.sentence == "2 certificate requests pending." and ":requests" in finding.next_step
+    assert finding.sentence == "2 certificate requests pending." and ":csr" in finding.next_step
 
 
 def test_an_expired_certificate_and_the_handshake_that_fails_are_one_finding() -> None:

@@ -103,7 +103,7 @@ def test_each_move_is_told_with_its_host_and_the_exact_way_back(tmp_path: Path) 
     said = lines(run)
     assert said[1] == "  masternode1" and to_put_back(run)
     assert said.index(f"      undo: {data.undo}") < said.index(f"      undo: {manifest.undo}")
-    assert ":putback" in said[-1]
+    assert ":undo" in said[-1]
     assert in_short(made(), history_of(run.entries)) == f"{UNDO} On masternode1: moved to {ASIDE} and {DATA}."
 
 
@@ -272,7 +272,7 @@ def test_what_was_done_through_the_api_is_told_apart(tmp_path: Path) -> None:
 
 def test_the_guard_is_off_until_it_is_put_on_again(tmp_path: Path) -> None:
     (off,) = changes(run_of(tmp_path, *worked("guard off", "Off.")))
-    assert off == Change("the quorum guard was turned off", off.undo) and ":debts" in off.undo
+    assert off == Change("the quorum guard was turned off", off.undo) and ":guard" in off.undo
     (perhaps,) = changes(run_of(tmp_path / "2", *worked("guard off")))
     assert perhaps.clause == f"perhaps {off.what}"
     trying = [*worked("guard off", "Off."), *worked("guard on")]
@@ -310,7 +310,7 @@ def test_the_journal_tells_it_before_the_steps_and_only_for_restores(tmp_path: P
 def test_after_a_whole_restore_nobody_is_told_to_move_things_by_hand(tmp_path: Path) -> None:
     done = entry("", "finished", ending="done", sentence="All is well.")
     said = lines(run_of(tmp_path, *ended("aside masternode1", f"Kept as {DATA}."), done))
-    assert not any("undo: " in line for line in said) and ":putback" in said[-1]
+    assert not any("undo: " in line for line in said) and ":undo" in said[-1]
 
 
 def test_a_host_that_disabled_etcd_itself_is_told_by_where_its_script_puts_the_manifest(
@@ -346,7 +346,7 @@ def test_after_a_quorum_restore_the_copy_is_what_was_before(tmp_path: Path) -> N
     assert told[0].what == "a copy of its data is in /var/lib/etcd-before-20260921-143000"
     assert told[1].what == "/var/lib/etcd/old.tar was moved to /var/lib/etcd-before/"
     assert told[2].what.startswith("the script quorum-restore.sh was run: ")
-    assert "/var/lib/etcd-before-20260921-143000/member" in told[3].what and ":putback" in told[3].undo
+    assert "/var/lib/etcd-before-20260921-143000/member" in told[3].what and ":undo" in told[3].undo
     assert to_put_back(run)
     assert planned.changed is not None
     short = planned.changed(planned, history_of(run.entries))
@@ -371,7 +371,7 @@ def test_what_a_way_back_has_changed_is_told_and_it_is_gone_on_with(tmp_path: Pa
     assert (data.host, data.clause) == ("masternode1", "/var/lib/etcd/member was put back")
     assert manifest.clause == "perhaps /etc/kubernetes/manifests/etcd-pod.yaml was put back"
     said = lines(run)
-    assert f"  {ONWARD} By hand: " in said[-1] and ":putback" not in said[-1]
+    assert f"  {ONWARD} By hand: " in said[-1] and ":undo" not in said[-1]
     assert back.changed is not None
     assert back.changed(back, history_of(run.entries)) == (
         f"{ONWARD} On masternode3: moved to {new}. On masternode1: {data.clause}; {manifest.clause}."

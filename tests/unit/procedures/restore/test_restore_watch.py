@@ -59,7 +59,7 @@ def test_silence_outside_of_a_wait_is_told_with_what_lies_where(place: Place) ->
     said = f"{BEGAN}complete\nMoving etcd data-dir /var/lib/etcd/member to /var/lib/etcd-backup\n"
     assert sight(place, said, quiet=20) == JobStatus("It has moved the old data away.")
     found = sight(place, said, quiet=300)
-    assert "printed nothing for 5 min" in found.alarm and ":putback" in found.alarm
+    assert "printed nothing for 5 min" in found.alarm and ":undo" in found.alarm
 
 
 def test_the_restore_step_is_watched(place: Place) -> None:

@@ -312,7 +312,7 @@ def test_no_backup_is_offered_that_would_be_refused_while_a_host_is_off() -> Non
     assert [s.key for s in restore_report.report_steps("restore-1", told)] == ["report"]
     left = " ".join(restore_end.what_is_left(told, cast(StepContext, Found())))
     assert "Keep masternode2 off until rebuilt with empty disks" in left
-    assert "approve the certificate requests (:requests), and take a backup" in left
+    assert "approve the certificate requests (:csr), and take a backup" in left
     first, *others = restore_end.next_steps(told)
     assert first == "Rebuild masternode2 with empty disks. Keep it off until then."
-    assert ":requests" in others[0] and others[1] == "Take a backup: b"
+    assert ":csr" in others[0] and others[1] == "Take a backup: b"

@@ -53,7 +53,7 @@ def test_a_failure_half_way_says_what_is_where_and_the_way_back(hosts: Restoring
     hosts.one.paths.clear()
     told = found(hosts, MOVED)
     assert "It has moved the old data away. Nothing runs on masternode1 now." in told.sentence
-    assert ":putback" in told.sentence
+    assert ":undo" in told.sentence
     assert told.retry and not told.onward
 
 
@@ -89,7 +89,7 @@ def test_a_restored_etcd_that_was_started_is_gone_on_with_or_put_back_never_rest
     told = found(hosts, LATE)
     assert told.sentence.startswith("The restored etcd was started on masternode1, though the script failed.")
     assert "kube-apiserver-pod.yaml does not exist in /b/x.tar.gz" in told.sentence
-    assert "Continue: etcd is checked next" in told.sentence and ":putback" in told.sentence
+    assert "Continue: etcd is checked next" in told.sentence and ":undo" in told.sentence
     assert not told.retry and told.onward
 
 
@@ -141,7 +141,7 @@ def test_stopped_there_it_can_be_gone_on_with_later(hosts: Restoring) -> None:
     human = Choosing(hosts.procedure)
     human.choice = Choice.STOP
     finished, _ = hosts.run(human=human)
-    assert finished.ending is Ending.FAILED and ":putback" in finished.sentence
+    assert finished.ending is Ending.FAILED and ":undo" in finished.sentence
     assert hosts.one.paths[f"{hosts.decided.moved_data}/member"] == OLD
     human = Choosing(hosts.procedure)
     finished, _ = hosts.run(human=human)
