@@ -8,6 +8,7 @@ import fcntl
 import hashlib
 import os
 import stat
+import sys
 import time
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -173,7 +174,7 @@ class Landing:
                 written = os.write(self._fd, view)
                 view = view[written:]
                 self.length += written
-            if self.length - self._nudged >= _NUDGE and hasattr(os, "posix_fadvise"):
+            if sys.platform == "linux" and self.length - self._nudged >= _NUDGE:
                 # Starts writing to disk now without blocking, instead of everything during the sync.
                 os.posix_fadvise(self._fd, self._nudged, _NUDGE, os.POSIX_FADV_DONTNEED)
                 self._nudged += _NUDGE

@@ -203,15 +203,14 @@ def numbered(
 
 def _reserved(port: int) -> bool:
     """Reserve a port against other labs that start at the same time, until this process ends."""
-    if sys.platform != "linux":  # abstract socket names exist only in Linux
-        return True
-    holder = socket.socket(socket.AF_UNIX)
-    try:
-        holder.bind(f"\0etcdtui-lab-port-{port}")
-    except OSError:
-        holder.close()
-        return False
-    holder.detach()
+    if sys.platform == "linux":  # abstract socket names exist only there
+        holder = socket.socket(socket.AF_UNIX)
+        try:
+            holder.bind(f"\0etcdtui-lab-port-{port}")
+        except OSError:
+            holder.close()
+            return False
+        holder.detach()
     return True
 
 

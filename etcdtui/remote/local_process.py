@@ -11,6 +11,8 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
 
+from etcdtui.children.processes import signal_group
+
 BLOCK = 65536
 PATIENCE = 0.3
 """Seconds between SIGTERM and SIGKILL."""
@@ -156,17 +158,8 @@ class Process:
         # After the leader is reaped, its PID may be reused; until then the group is ours.
         if self._popen.returncode is not None:
             return
-        self._signal(signal.SIGTERM)
-        until = time.monotonic() + PATIENCE
-        # WNOWAIT leaves the leader unreaped, so that SIGKILL still reaches the group's other processes.
-        flags = os.WEXITED | os.WNOHANG | os.WNOWAIT
-        with contextlib.suppress(ChildProcessError):
-            while time.monotonic() < until and not os.waitid(os.P_PID, self._popen.pid, flags):
-                time.sleep(0.005)
-        self._signal(signal.SIGKILL)
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            self._popen.wait(PATIENCE)
-
-    def _signal(self, number: signal.Signals) -> None:
-        with contextlib.suppress(ProcessLookupError, PermissionError):
-            os.killpg(self._popen.pid, number)
+        # SIGKILL is for the rest of the group: its ID is not reused while it has a member.
+        for number in (signal.SIGTERM, signal.SIGKILL):
+            signal_group(self._popen.pid, number)
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self._popen.wait(PATIENCE)

@@ -6,6 +6,7 @@ import contextlib
 import hashlib
 import os
 import stat
+import sys
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -147,7 +148,7 @@ class DirectoryStore:
             except FileNotFoundError as exc:
                 raise NotFound(f"{self._name} has no {name}.") from exc
             try:
-                if hasattr(os, "posix_fadvise"):
+                if sys.platform == "linux":
                     os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
                 os.lseek(fd, begin, os.SEEK_SET)
                 yield begin, iter(lambda: os.read(fd, BLOCK), b"")
