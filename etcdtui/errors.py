@@ -28,6 +28,11 @@ class ConfigError(EtcdTuiError):
     """A file or an option of the user is invalid."""
 
 
+def advise_extra(name: str) -> str:
+    """The hint for a missing optional package. Under pipx or uv, "pip install" would not reach etcdtui."""
+    return f"Install etcdtui with the extra [{name}]; see etcdtui help install."
+
+
 class Unreachable(EtcdTuiError):
     """A host, a port or the API cannot be reached."""
 

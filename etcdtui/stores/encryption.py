@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, BinaryIO
 
-from etcdtui.errors import Cancelled, ConfigError, EtcdTuiError, NotAllowed
+from etcdtui.errors import Cancelled, ConfigError, EtcdTuiError, NotAllowed, advise_extra
 from etcdtui.local_files import Cancel, Landing, LocalFault, Meter, Progress, faults, room_for, sha256_of
 from etcdtui.model.backups.file_names import AGE
 from etcdtui.model.backups.manifest import SUFFIX, File
@@ -299,7 +299,7 @@ def _pyrage(why: str) -> Any:
     try:
         return importlib.import_module("pyrage")
     except ImportError as exc:
-        raise ConfigError(f"{why}, and pyrage is not installed.", "Run: pip install pyrage") from exc
+        raise ConfigError(f"{why}, and pyrage is not installed.", advise_extra("age")) from exc
 
 
 def _recipient(pyrage: Any, entry: str, where: str) -> Any:

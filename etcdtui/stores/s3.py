@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from etcdtui.errors import Cancelled, ConfigError, EtcdTuiError, NotFound, UnexpectedOutput
+from etcdtui.errors import Cancelled, ConfigError, EtcdTuiError, NotFound, UnexpectedOutput, advise_extra
 from etcdtui.local_files import BLOCK, Cancel, Meter, Progress, faults
 from etcdtui.stores.base import SILENCE, FilePath, Stored, check_count, check_name, digest_of, stopped, taken
 from etcdtui.stores.server_address import check_address, trusting
@@ -82,7 +82,7 @@ class S3Store:
     ) -> None:
         if importlib.util.find_spec("boto3") is None:
             raise ConfigError(
-                f"{name} is a store of kind s3, and boto3 is not installed.", "Run: pip install boto3"
+                f"{name} is a store of kind s3, and boto3 is not installed.", advise_extra("s3")
             )
         if not bucket or "/" in bucket:
             raise ConfigError(f"{name}: {bucket!r} is no bucket.", "Name the bucket alone, without s3://.")

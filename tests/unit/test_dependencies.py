@@ -4,7 +4,12 @@ import ast
 import re
 import sys
 import tomllib
+from itertools import chain
 from pathlib import Path
+
+from packaging.requirements import Requirement
+from packaging.specifiers import SpecifierSet
+from packaging.utils import canonicalize_name
 
 ROOT = Path(__file__).parents[2]
 DISTRIBUTIONS = {"yaml": "pyyaml", "markdown_it": "markdown_it_py"}  # where the names differ
@@ -29,6 +34,16 @@ def list_imports(source):
 def test_every_form_of_import_is_seen():
     source = "import a.b, os\nfrom yaml import c\ndef f():\n    importlib.import_module('d.e')"
     assert list_imports(source) == {"a", "pyyaml", "d"}
+
+
+def test_lock_file_has_the_declared_dependencies():
+    """If not, run ``uv lock``."""
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+    lines = chain(project["dependencies"], *project["optional-dependencies"].values())
+    declared = {(canonicalize_name(one.name), one.specifier) for one in map(Requirement, lines)}
+    packages = tomllib.loads((ROOT / "uv.lock").read_text(encoding="utf-8"))["package"]
+    locked = next(one for one in packages if one["name"] == "etcdtui")["metadata"]["requires-dist"]
+    assert {(one["name"], SpecifierSet(one["specifier"])) for one in locked} == declared
 
 
 def test_every_imported_package_is_declared_for_users():

@@ -32,7 +32,13 @@ from tests.views import endpoint, gone, with_endpoints
 
 README = Path(__file__).parents[3] / "README.md"
 PAGES = pages()
-FILES = [README, *(FOLDER / f"{each.topic}.md" for each in PAGES)]
+CONTRIBUTING = README.with_name("CONTRIBUTING.md")
+FILES = [
+    README,
+    CONTRIBUTING,
+    README.with_name("CHANGELOG.md"),
+    *(FOLDER / f"{each.topic}.md" for each in PAGES),
+]
 LINK = re.compile(r"\[[^\]]+\]\(([^)\s]+)\)")
 WIDE = 80  # columns of a terminal, for the pages are printed as they stand
 
@@ -213,5 +219,7 @@ def test_how_it_is_built_names_every_folder_and_no_other() -> None:
     package = FOLDER.parent
     folders = {f"{path.parent.name}/" for path in package.glob("*/__init__.py")}
     assert set(first_cells(section(text, "Folders"))) == folders
-    files = re.findall(r"`([a-z_/]+(?:/|\.py))`", text)
+    files = re.findall(
+        r"`([a-z_/]+(?:/|\.py))`", text + section(CONTRIBUTING.read_text(encoding="utf-8"), "To add")
+    )
     assert [name for name in files if not (package / name).exists()] == []

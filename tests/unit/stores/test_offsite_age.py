@@ -108,7 +108,7 @@ def test_without_pyrage_the_command_is_named(monkeypatch, plain, identity, tmp_p
         lambda: encrypt(plain, tmp_path / "x", recipients),
         lambda: decrypt(plain, tmp_path / "x", identity),
     ):
-        with pytest.raises(ConfigError, match=r"pyrage is not installed\. Run: pip install pyrage"):
+        with pytest.raises(ConfigError, match=r"pyrage is not installed\. .* extra \[age\]"):
             call()
 
 

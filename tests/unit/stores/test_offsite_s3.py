@@ -19,7 +19,7 @@ def boto3_is_there(monkeypatch):
 
 def test_without_boto3_the_command_is_named(monkeypatch):
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
-    with pytest.raises(ConfigError, match=r"boto3 is not installed\. Run: pip install boto3"):
+    with pytest.raises(ConfigError, match=r"boto3 is not installed\. .* extra \[s3\]"):
         S3Store("minio", "etcd")
 
 
