@@ -7,25 +7,49 @@ import re
 import shutil
 import sys
 import textwrap
+import unicodedata
 from contextlib import suppress
 from typing import TextIO
 
 _LEAD = re.compile(r" *(?:[^\w\s] |\w+ {2,})?")  # indentation, with a sign or the word of a column
+_COMMAND = re.compile(r"(?<=: )etcdtui(?: [\w.:/-]+){1,4}$")  # stays on one line, to be copied
+BAR = 16  # columns
 
 
-def fitted(line: str, stream: TextIO | None = None) -> str:
-    """A sentence for a terminal, broken at words below its own beginning. Elsewhere it stays one line."""
+def fitted(line: str, stream: TextIO | None = None, *, column: int = 0) -> str:
+    """A sentence for a terminal, broken at words below its own beginning, or below the last ``column`` of a
+    table. Elsewhere it stays one line."""
     width = shutil.get_terminal_size().columns
-    if len(line) <= width or not _on_terminal(sys.stdout if stream is None else stream):
+    if len(line) <= width or not is_terminal(sys.stdout if stream is None else stream):
         return line
     lead = _LEAD.match(line)
-    indent = " " * (lead.end() if lead else 0)
+    indent = " " * min(column or (lead.end() if lead else 0), max(0, width - 20))
+    line = _COMMAND.sub(lambda command: command[0].replace(" ", "\0"), line)
     return textwrap.fill(
         line, max(width, 40), subsequent_indent=indent, break_long_words=False, break_on_hyphens=False
-    )
+    ).replace("\0", " ")
 
 
-def _on_terminal(stream: TextIO | None) -> bool:
+def shorten(line: str, spare: int = 0) -> str:
+    """Cut to the terminal's width less ``spare`` columns. The last column stays free: it may wrap."""
+    room = shutil.get_terminal_size().columns - 1 - spare
+    for end, character in enumerate(line):
+        room -= 2 if unicodedata.east_asian_width(character) in "WF" else 1
+        if room < 0:
+            return f"{line[: max(0, end - 1)]}…"
+    return line
+
+
+def draw_bar(done: int, total: int) -> str:
+    """A progress bar without colours."""
+    from rich.bar import Bar
+    from rich.console import Console
+
+    segments = Console(width=BAR).render(Bar(total, 0, done))
+    return f"▕{''.join(segment.text for segment in segments).rstrip(chr(10))}▏"
+
+
+def is_terminal(stream: TextIO | None) -> bool:
     try:
         return stream is not None and stream.isatty()
     except ValueError:  # closed
@@ -51,12 +75,13 @@ class Ticker:
         self._open = False
 
     def over(self, line: str) -> None:
-        if self._stream.isatty():
-            say(f"\r\x1b[K{line}", self._stream, end="")
+        if is_terminal(self._stream) and os.environ.get("TERM") != "dumb":
+            say(f"\r\x1b[K{shorten(line)}", self._stream, end="")
             self._open = True
 
-    def stay(self, line: str) -> None:
-        say(self._wiped() + fitted(line, self._stream), self._stream)
+    def stay(self, line: str, *, whole: bool = False) -> None:
+        """``whole``: it is not broken at words, as a command must not be."""
+        say(self._wiped() + (line if whole else fitted(line, self._stream)), self._stream)
 
     def wipe(self) -> None:
         """Remove the status line."""

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
+from etcdtui.cli.advice import phrase
 from etcdtui.cli.cluster import cluster_config, cluster_of
 from etcdtui.cli.options import UNKNOWN, Commands, Shared
 from etcdtui.cli.session import GOOD, LONGEST, SETTLE, SHORT, await_sources, list_members, member_called
-from etcdtui.terminal_output import fitted
 from etcdtui.text import clean, listed
 
 if TYPE_CHECKING:
@@ -65,7 +65,7 @@ def _run(options: argparse.Namespace) -> int:
         )
     else:
         for line in (line for one in found for line in _describe(view, one)):
-            print(fitted(clean(line, 1000)))
+            print(phrase(clean(line, 1000)))
     if any(one.ails and one.cause not in (Cause.ASKING, Cause.UNASKED) for one in found):
         return SHORT
     return UNKNOWN if any(one.ails or one.sure is Sure.UNSURE for one in found) else GOOD

@@ -19,25 +19,15 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import Protocol, TextIO
 
-from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
+from etcdtui.cli.run_lines import RunLines
+from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Choice, GateKind, StepState
-from etcdtui.terminal_output import Ticker, say
-from etcdtui.text import age, clean, size
+from etcdtui.terminal_output import say
 
 SKIPPED = "it failed, and this run asks no questions"
 ON_SCREEN = "Only a person decides that: start etcdtui, and continue there."
-WORTH_A_LINE = frozenset(
-    {
-        StepState.RUNNING,
-        StepState.DONE,
-        StepState.FAILED,
-        StepState.SKIPPED,
-        StepState.CANCELLED,
-        StepState.WAITING,
-    }
-)
 
 
 class Running(Protocol):
@@ -58,6 +48,7 @@ class Console:
     yes: bool = False
     as_json: bool = False
     out: TextIO = field(default_factory=lambda: sys.stdout)
+    verbose: bool = False
     engine: Running | None = None
     finished: Finished | None = None
     ended: threading.Event = field(default_factory=threading.Event)
@@ -67,7 +58,9 @@ class Console:
     _asked: bool = False  # a question that only a user can answer
 
     def __post_init__(self) -> None:
-        self._lines = Ticker(self.out)
+        self._lines = RunLines(self.procedure, self.out, verbose=self.verbose)
+        if not self.as_json:
+            self._lines.show_warnings()
 
     def __call__(self, event: Event) -> None:
         """Called from the engine's thread."""
@@ -82,7 +75,7 @@ class Console:
         if self.as_json:
             self._json(event)
         else:
-            self._line(event)
+            self._lines.show(event)
 
     def _act(self, event: Event) -> None:
         if isinstance(event, Finished):
@@ -135,44 +128,13 @@ class Console:
             self._asked = True
         elif Choice.GO in choices and self.yes:
             return UserAnswer(Choice.GO, step=asked.step)
+        elif Choice.GO in choices and not self.as_json:
+            self._lines.offer_yes()
         if Choice.NO in choices:
             return UserAnswer(Choice.NO, step=asked.step)
         if asked.state is StepState.FAILED and Choice.SKIP in choices:
             return UserAnswer(Choice.SKIP, SKIPPED, asked.step)
         return UserAnswer(Choice.STOP, step=asked.step)
-
-    # -- lines
-
-    def _line(self, event: Event) -> None:
-        match event:
-            case StepChanged() if event.state in WORTH_A_LINE:
-                step = self.procedure.step(event.step)
-                said = f": {clean(event.sentence, 4000)}" if event.sentence else ""
-                word = "asks" if event.state is StepState.WAITING else event.state.value
-                self._lines.stay(f"{word:<9} {step.title}{said}")
-                for label, words in event.gate.facts if event.gate else ():
-                    self._lines.stay(f"{'':<9} {label}: {clean(words, 1000)}")
-            case Progress() if event.measured is not None:
-                self._lines.over(self._progress(event))
-            case Finished():
-                word = "partly" if event.left else event.ending.value
-                self._lines.stay(f"{word:<9} {clean(event.sentence, 4000)}")
-                for words in event.next_steps:
-                    self._lines.stay(f"{'next':<9} {clean(words, 1000)}")
-            case Output():
-                pass  # it is in the journal
-
-    def _progress(self, event: Progress) -> str:
-        words = [size(event.measured or 0)]
-        if event.total:
-            words.append(f"of {size(event.total)}")
-        if event.rate:
-            words.append(f"{size(int(event.rate))}/s")
-        if event.left is not None:
-            words.append(f"{age(event.left)} left")
-        return f"          {' '.join(words)}  {clean(event.awaiting, 60)}"
-
-    # -- JSON
 
     def _json(self, event: Event) -> None:
         match event:

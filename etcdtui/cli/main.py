@@ -7,17 +7,30 @@ from __future__ import annotations
 
 import argparse
 import io
+import logging
 import os
 import sys
 from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import ExitStack
 from importlib import import_module
 from itertools import groupby
 
 from etcdtui import __version__
 from etcdtui.cli import dashboard
-from etcdtui.cli.options import BROKEN, COULD_NOT, USAGE, Commands, Parser, shared
-from etcdtui.errors import ConfigError, EtcdTuiError
-from etcdtui.terminal_output import fitted, say, silence
+from etcdtui.cli.advice import offer_log, tell
+from etcdtui.cli.options import (
+    BROKEN,
+    COULD_NOT,
+    LOG_VARIABLE,
+    USAGE,
+    Commands,
+    Parser,
+    add_log_option,
+    local_path,
+    shared,
+)
+from etcdtui.errors import AuthFailed, ConfigError, EtcdTuiError, TlsFailed, Unreachable
+from etcdtui.terminal_output import say, silence
 from etcdtui.text import clean
 
 UNREAD = 141  # the reader closed the pipe, as head does; shells report SIGPIPE with this code
@@ -41,10 +54,15 @@ COMMANDS: Mapping[str, tuple[str, str]] = {
     "journal": ("journal", "what was done, when, by whom"),
     "demo": ("demo", "real etcd in an imitated cluster, and the dashboard"),
     "lab": ("demo", "the demo's control plane alone"),
+    "completion": ("completion", "a script that completes commands in bash or zsh"),
     "help": ("manual", "the manual, page by page"),
 }
 """Module and purpose of each command, in the order of the help. A module is only imported for its commands,
 which stand together."""
+
+log = logging.getLogger(__name__)
+# Without a handler logging would print errors over the screen.
+logging.getLogger("etcdtui").addHandler(logging.NullHandler())
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -61,16 +79,32 @@ def main(argv: Sequence[str] | None = None) -> int:
         from etcdtui.cli.demo import lab
 
         # argparse would take the first option of the lab for one of etcdtui
-        options = argparse.Namespace(run=lab, could_not=COULD_NOT, words=words[1:])
+        ours = Parser("etcdtui lab", add_help=False, allow_abbrev=False)
+        add_log_option(ours)
+        options, rest = argparse.ArgumentParser.parse_known_args(ours, words[1:])  # the rest is unchecked
+        vars(options).update(run=lab, could_not=COULD_NOT, words=rest)
     else:
         options = _parser(words).parse_args(words)
+    with ExitStack() as until_end:
+        code = _run(options, words, until_end)
+        log.info("ends with exit code %d", code)
+    return code
+
+
+def _run(options: argparse.Namespace, words: Sequence[str], until_end: ExitStack) -> int:
     command: Callable[[argparse.Namespace], int] = options.run
     try:
+        if path := vars(options).get("log_file") or os.environ.get(LOG_VARIABLE):
+            from etcdtui.cli.log_file import write_log
+
+            until_end.enter_context(write_log(local_path(str(path)), words))
         code = command(options)
         sys.stdout.flush()
         return code
     except EtcdTuiError as error:
-        say(fitted(f"etcdtui: {clean(str(error), 4000)}", sys.stderr), sys.stderr)
+        log.info("%s", error.message, exc_info=True)
+        more = offer_log() if isinstance(error, Unreachable | AuthFailed | TlsFailed) else ""
+        tell(f"etcdtui: {clean(str(error), 4000)} {more}", sys.stderr)
         return USAGE if isinstance(error, ConfigError) else options.could_not
     except KeyboardInterrupt:
         return 130
@@ -81,11 +115,13 @@ def main(argv: Sequence[str] | None = None) -> int:
             # An unwritable result must not look like a verdict.
             say(f"etcdtui: what it prints cannot be written: {gone}.", sys.stderr)
             return BROKEN
+        log.exception("etcdtui itself failed")
         if os.environ.get("ETCDTUI_TRACEBACK"):
             raise
         say(
             f"etcdtui itself failed, which is a defect of it: {type(error).__name__}: {clean(str(error))}. "
-            "Start it again: what was interrupted can be continued. ETCDTUI_TRACEBACK=1 shows where.",
+            "Start it again: what was interrupted can be continued. ETCDTUI_TRACEBACK=1 shows where, "
+            "and --log-file PATH records it.",
             sys.stderr,
         )
         return BROKEN
@@ -113,8 +149,9 @@ def _parser(words: Collection[str] = COMMANDS) -> Parser:
     )
     parser.add_argument("--version", action="version", version=f"etcdtui {__version__}")
     parser.add_argument("--no-mouse", action="store_true", help="leave the mouse to the terminal")
+    add_log_option(parser)
     parser.set_defaults(run=dashboard.run, could_not=COULD_NOT)
-    commands = Commands(parser, {name: purpose for name, (_, purpose) in COMMANDS.items()})
+    commands = Commands(parser, {name: purpose for name, (_, purpose) in COMMANDS.items()}, _parser)
     wanted = {COMMANDS[word][0] for word in words if word in COMMANDS}
     for module, names in groupby(COMMANDS, lambda name: COMMANDS[name][0]):
         if module in wanted:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 import os
 import sys
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import takewhile
 from pathlib import Path
@@ -21,6 +21,7 @@ COULD_NOT, UNKNOWN = 2, 3  # other failures, and unknown results of commands tha
 USAGE = 64  # bad arguments or configuration; 0 to 3 are verdicts
 BROKEN = 70  # etcdtui itself failed, or its output cannot be written
 COMMON_CODES = f"{USAGE} bad arguments or configuration, {BROKEN} etcdtui itself failed"
+LOG_VARIABLE = "ETCDTUI_LOG_FILE"
 NEAR = 0.7  # similarity from which another word is suggested
 
 
@@ -81,9 +82,11 @@ def closest(word: str, known: Sequence[str]) -> list[str]:
 
 
 class Commands:
-    """The commands of a parser. ``purposes`` has the line of each in the list of ``etcdtui --help``."""
+    """The commands of a parser. ``purposes`` has the line of each in the list of ``etcdtui --help``.
+    ``build_all`` makes a parser in which every command knows its options."""
 
-    def __init__(self, parser: Parser, purposes: Mapping[str, str]) -> None:
+    def __init__(self, parser: Parser, purposes: Mapping[str, str], build_all: Callable[[], Parser]) -> None:
+        self.build_all = build_all
         self._parsers = parser.add_subparsers(title="commands", metavar="COMMAND")
         parser.commands = self._parsers.choices
         self._purposes = purposes
@@ -92,9 +95,21 @@ class Commands:
         """``codes``: the exit codes of this command, besides those that every command has."""
         if codes:
             description = f"{description} Exit codes: {codes}, {COMMON_CODES}.".strip()
-        return self._parsers.add_parser(
+        command = self._parsers.add_parser(
             name, help=self._purposes[name], description=description or None, **options
         )
+        add_log_option(command)
+        return command
+
+
+def add_log_option(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--log-file",
+        type=local_path,
+        metavar="PATH",
+        default=argparse.SUPPRESS,
+        help=f"append connections, commands and tracebacks to it; or set {LOG_VARIABLE}",
+    )
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,6 +146,9 @@ def shared() -> Shared:
     )
     json.add_argument("--json", action="store_true", help="as JSON")
     events.add_argument("--json", action="store_true", help="JSON, one object a line while it runs")
+    events.add_argument(
+        "-v", "--verbose", action="store_true", help="what each step found, and what its command printed"
+    )
     metrics.add_argument(
         "--metrics-file", type=local_path, metavar="FILE", help="for node_exporter's textfile collector"
     )

@@ -8,12 +8,12 @@ import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from etcdtui.cli.advice import phrase, tell
 from etcdtui.cli.cluster import cluster_config
 from etcdtui.cli.options import Commands, Shared
 from etcdtui.cli.plan_text import show
 from etcdtui.cli.session import GOOD, NONE, SHORT, member_called, opened, print_refusal, run_to_end
 from etcdtui.errors import NotAllowed, NothingToDo
-from etcdtui.terminal_output import say
 from etcdtui.text import clean
 
 if TYPE_CHECKING:
@@ -57,12 +57,27 @@ def _fix(options: argparse.Namespace) -> int:
         return RepairRequest(member_called(cluster.view(), options.node).id)
 
     config = cluster_config(options)
-    return run(config, request, dry_run=options.dry_run, yes=options.yes, as_json=options.json, measure=True)
+    return run(
+        config,
+        request,
+        dry_run=options.dry_run,
+        yes=options.yes,
+        as_json=options.json,
+        verbose=options.verbose,
+        measure=True,
+    )
 
 
 def _run(options: argparse.Namespace, request: Callable[[Cluster], PlanRequest]) -> int:
     config = cluster_config(options)
-    return run(config, request, dry_run=options.dry_run, yes=options.yes, as_json=options.json)
+    return run(
+        config,
+        request,
+        dry_run=options.dry_run,
+        yes=options.yes,
+        as_json=options.json,
+        verbose=options.verbose,
+    )
 
 
 def run(
@@ -72,6 +87,7 @@ def run(
     dry_run: bool,
     yes: bool,
     as_json: bool,
+    verbose: bool = False,
     measure: bool = False,
 ) -> int:
     """Exit codes 0: done, or shown as requested; 1: a step was skipped, or
@@ -92,9 +108,9 @@ def run(
         if dry_run or not yes:
             show(procedure, as_json=as_json)
             if not dry_run:
-                say("etcdtui: nothing was run. Begin it with --yes, or on the screen.", sys.stderr)
+                tell("etcdtui: nothing was run. Begin it with --yes.", sys.stderr)
             return GOOD if dry_run else SHORT
-        return run_to_end(procedure, operations, yes=yes, as_json=as_json)
+        return run_to_end(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
 
 
 def _nothing_to_do(told: NothingToDo, as_json: bool) -> None:
@@ -102,4 +118,4 @@ def _nothing_to_do(told: NothingToDo, as_json: bool) -> None:
     if as_json:
         print(json.dumps({"event": "finished", "procedure": "", "ending": "done", "sentence": told.message}))
     else:
-        print(clean(str(told), 4000))
+        print(phrase(clean(str(told), 4000)))

@@ -7,11 +7,11 @@ import sys
 from typing import TYPE_CHECKING
 
 from etcdtui.cli import procedure
+from etcdtui.cli.advice import tell
 from etcdtui.cli.cluster import cluster_config
 from etcdtui.cli.options import Commands, Shared
 from etcdtui.cli.session import PLACES
 from etcdtui.errors import ConfigError
-from etcdtui.terminal_output import fitted, say
 
 if TYPE_CHECKING:
     from etcdtui.monitoring import Cluster
@@ -51,7 +51,14 @@ def _run(options: argparse.Namespace) -> int:
         return RecoverRequest(stamp, options.namespace, wanted=options.wanted, typed=True)
 
     config = cluster_config(options)
-    return procedure.run(config, request, dry_run=options.dry_run, yes=options.yes, as_json=options.json)
+    return procedure.run(
+        config,
+        request,
+        dry_run=options.dry_run,
+        yes=options.yes,
+        as_json=options.json,
+        verbose=options.verbose,
+    )
 
 
 def _find_stamp(cluster: Cluster, backup: str) -> str:
@@ -63,7 +70,7 @@ def _find_stamp(cluster: Cluster, backup: str) -> str:
 
     if not STAMP.fullmatch(backup):
         backup, folder = adopt(backup, cluster.view(), cluster.backup_locations.folder)
-        say(fitted(f"Copied to {folder} and verified.", sys.stderr), sys.stderr)
+        tell(f"Copied to {folder} and verified.", sys.stderr)
         cluster.look_at_places(PLACES)
     cluster.wait(
         lambda view: (

@@ -8,11 +8,11 @@ import os
 import sys
 from typing import TYPE_CHECKING, Any
 
+from etcdtui.cli.advice import phrase, tell
 from etcdtui.cli.cluster import cluster_config
 from etcdtui.cli.options import Commands, Shared
 from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
 from etcdtui.refusals import Refusal
-from etcdtui.terminal_output import fitted, say
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
@@ -51,7 +51,7 @@ def _run(options: argparse.Namespace) -> int:
     if not options.dry_run:
         raise ConfigError(
             "A restore runs on the screen only: it asks for decisions.",
-            "Open etcdtui and press R. To see the plan: etcdtui restore --dry-run.",
+            "Run etcdtui, and type :restore there. To see the plan: etcdtui restore --dry-run",
         )
     if options.quorum and options.backup:
         raise ConfigError(
@@ -91,8 +91,8 @@ def dry_run(
         try:
             if backup and not STAMP.fullmatch(backup) and os.path.exists(os.path.expanduser(backup)):
                 backup, folder = adopt(backup, cluster.view(), cluster.backup_locations.folder)
-                copied = f"Copied to {folder} and verified: R on the screen offers it as {backup}."
-                say(fitted(copied, sys.stderr), sys.stderr)
+                copied = f"Copied to {folder} and verified: :restore in the dashboard offers it as {backup}."
+                tell(copied, sys.stderr)
         except EtcdTuiError as error:
             code = error.code if isinstance(error, NotAllowed) else Refusal.BAD_BACKUP
             if isinstance(error, LocalFault) and error.full:
@@ -122,7 +122,7 @@ def _print(advice: Advice, made: Procedure, *, steps: bool) -> None:
 
     lines = whole(made, advice) if steps else (*advice_lines(advice), TextLine(), *plan_lines(made))
     for line in lines:
-        print(line.line if line.sort is LineKind.COMMAND else fitted(line.line))
+        print(line.line if line.sort is LineKind.COMMAND else phrase(line.line))
     if not steps:
         print("\nEvery step with its command: --steps")
 
@@ -141,7 +141,7 @@ def _refused(advice: Advice, refusal: NotAllowed, as_json: bool) -> None:
         print(json.dumps(told, indent=2))
         return
     for line in (*advice_lines(advice), TextLine(), *refused_lines(refusal)):
-        print(fitted(line.line))
+        print(phrase(line.line))
 
 
 def _advice_json(advice: Advice) -> dict[str, Any]:

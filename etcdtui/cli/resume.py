@@ -7,11 +7,12 @@ import json
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from etcdtui.cli.advice import name_commands, tell
 from etcdtui.cli.cluster import cluster_config
 from etcdtui.cli.options import Commands, Shared
 from etcdtui.cli.session import GOOD, NONE, opened, print_refusal, run_to_end
 from etcdtui.errors import NotAllowed
-from etcdtui.terminal_output import say
+from etcdtui.terminal_output import fitted
 from etcdtui.text import clean
 
 if TYPE_CHECKING:
@@ -35,10 +36,14 @@ def register(commands: Commands, shared: Shared) -> None:
 
 
 def _run(options: argparse.Namespace) -> int:
-    return resume(cluster_config(options), options.id, yes=options.yes, as_json=options.json)
+    return resume(
+        cluster_config(options), options.id, yes=options.yes, as_json=options.json, verbose=options.verbose
+    )
 
 
-def resume(config: ClusterConfig, run_id: str | None, *, yes: bool, as_json: bool) -> int:
+def resume(
+    config: ClusterConfig, run_id: str | None, *, yes: bool, as_json: bool, verbose: bool = False
+) -> int:
     """Exit codes 0: done, or nothing was interrupted; 1: a step was skipped; 2: not
     done; 3: several were interrupted."""
     with opened(config) as (_, operations):
@@ -53,8 +58,8 @@ def resume(config: ClusterConfig, run_id: str | None, *, yes: bool, as_json: boo
             print_refusal(refusal, as_json)
             return NONE
         if not as_json:
-            say(clean(f"{chosen.sentence} {chosen.truth}".strip(), 4000))
-        return run_to_end(procedure, operations, yes=yes, as_json=as_json)
+            tell(clean(f"{chosen.sentence} {chosen.truth}".strip(), 4000))
+        return run_to_end(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
 
 
 def _list(found: Sequence[Interruption], cluster: str, as_json: bool) -> None:
@@ -65,6 +70,9 @@ def _list(found: Sequence[Interruption], cluster: str, as_json: bool) -> None:
     if not found:
         print(f"Nothing on {clean(cluster)} was interrupted.")
         return
+    wide = max(len(each.id) for each in found)
+    print(f"{'ID':<{wide}}  STATE")
     for each in found:
-        print(clean(f"{each.id}  {each.sentence} {each.truth}".strip(), 4000))
+        state = name_commands(clean(f"{each.sentence} {each.truth}", 4000))
+        print(fitted(f"{each.id:<{wide}}  {state}", column=wide + 2))
     print("Name the one to continue: etcdtui resume ID")

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import json
+import logging
 import sys
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
+from etcdtui.cli.advice import offer_log, phrase, tell
 from etcdtui.cli.cluster import cluster_of
 from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.refusals import Refusal
-from etcdtui.terminal_output import fitted, say
 from etcdtui.text import clean, listed
 
 if TYPE_CHECKING:
@@ -32,6 +33,7 @@ DIAGNOSIS = 10.0  # seconds for the causes of unhealthy members, where the resul
 PLACES = 60.0  # seconds for all stores to be listed
 # kinds of procedures that take a backup first, unless there is a recent one
 _BACKED_UP = frozenset({"nospace"})
+_UNCONNECTED = frozenset({Refusal.STALE_DATA, Refusal.NO_ACCESS, Refusal.NO_HOST})
 
 
 @contextmanager
@@ -104,12 +106,14 @@ def member_called(view: ClusterView, node: str) -> Member:
     )
 
 
-def run_to_end(procedure: Procedure, operations: Operations, *, yes: bool, as_json: bool) -> int:
+def run_to_end(
+    procedure: Procedure, operations: Operations, *, yes: bool, as_json: bool, verbose: bool
+) -> int:
     """Run a procedure to its end. Exit codes 0: done; 1: done, but less than planned; 2: not done."""
     from etcdtui.cli.headless import Console, run
     from etcdtui.procedures.states import Ending
 
-    console = Console(procedure, yes=yes, as_json=as_json)
+    console = Console(procedure, yes=yes, as_json=as_json, verbose=verbose)
     finished = run(console, operations.run)
     if finished.ending is Ending.DONE:
         # Declined removals of old backups are no failure.
@@ -118,12 +122,13 @@ def run_to_end(procedure: Procedure, operations: Operations, *, yes: bool, as_js
             fine |= set(console.needless)
         return SHORT if set(console.skipped) - fine or finished.left != procedure.left else GOOD
     if operations.may_go_on(procedure.id):
-        say(f"etcdtui: continue it with etcdtui resume {procedure.id}", sys.stderr)
+        tell(f"etcdtui: continue it with etcdtui resume {procedure.id}", sys.stderr)
     return NONE
 
 
 def print_refusal(refusal: NotAllowed, as_json: bool) -> None:
     """Print a refusal, as an event in JSON mode."""
+    logging.getLogger(__name__).info("refused (%s): %s", refusal.code, refusal.message)
     if as_json:
         print(
             json.dumps(
@@ -131,7 +136,8 @@ def print_refusal(refusal: NotAllowed, as_json: bool) -> None:
             )
         )
     else:
-        print(fitted(f"refused   {clean(str(refusal), 4000)}"))
+        more = offer_log() if refusal.code in _UNCONNECTED else ""
+        print(phrase(f"refused   {clean(str(refusal), 4000)} {more}"))
 
 
 def check_names(kind: str, asked: Iterable[str], names: Sequence[str]) -> None:

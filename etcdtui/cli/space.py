@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from dataclasses import asdict
 from typing import Any
 
+from etcdtui.cli.advice import phrase
 from etcdtui.cli.cluster import backup_folders, cluster_config
 from etcdtui.cli.options import Commands, Shared
 from etcdtui.cli.session import STORES, opened
@@ -19,7 +20,7 @@ from etcdtui.monitoring.readiness import places_listed
 from etcdtui.procedures.backup.inspect import ReadProgress
 from etcdtui.procedures.space import add_growth, add_growth_since_last_backup, measure_file, report_cluster
 from etcdtui.stores.search import open_backup
-from etcdtui.terminal_output import Ticker
+from etcdtui.terminal_output import Ticker, draw_bar, is_terminal
 from etcdtui.text import clean
 
 ROWS = 10  # of each table
@@ -47,9 +48,10 @@ class _ProgressLine(ReadProgress):
         self.ticker, self._printed_at = Ticker(sys.stderr), 0.0
 
     def at(self, what: str, done: int = 0, total: int = 0) -> None:
-        if (now := time.monotonic()) - self._printed_at >= EVERY:
+        if (now := time.monotonic()) - self._printed_at >= EVERY and is_terminal(sys.stderr):
             self._printed_at = now
-            self.ticker.over(f"  {min(100, done * 100 // max(total, 1))} % of {clean(what, 60)}")
+            percent = min(100, done * 100 // max(total, 1))
+            self.ticker.over(f"  {draw_bar(percent, 100)} {percent} % of {clean(what, 60)}")
 
 
 def _run(options: argparse.Namespace) -> int:
@@ -85,15 +87,15 @@ def _measure_backup(what: str, options: argparse.Namespace, look: ReadProgress) 
 def as_lines(report: SpaceReport) -> Iterator[str]:
     yield clean(report.source, 4000)
     for label, value in report.list_totals():
-        yield f"  {label:<15}{value}"
+        yield phrase(f"  {label:<15}{value}")
     if report.deletions:
         yield f"\n{DELETE}:"
     for deletion in report.deletions:
-        yield f"  {deletion.sentence}"
+        yield phrase(f"  {deletion.sentence}")
         if deletion.command:
             yield f"    {deletion.command}"
     for table in report.list_tables(ROWS):
-        yield from ("", table.title, table.columns, *table.rows)
+        yield from ("", table.title, f"{table.columns}  NAME", *table.rows)
 
 
 def as_json(report: SpaceReport) -> dict[str, Any]:

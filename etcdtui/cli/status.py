@@ -7,6 +7,7 @@ import json
 import sys
 from dataclasses import replace
 
+from etcdtui.cli.advice import offer_log
 from etcdtui.cli.cluster import cluster_config, cluster_of
 from etcdtui.cli.options import UNKNOWN, Commands, Shared
 from etcdtui.cli.session import DIAGNOSIS, LONGEST, STORES, await_sources
@@ -88,4 +89,7 @@ def _run(options: argparse.Namespace) -> int:
     else:
         for line in as_lines(view, health, findings):
             print(fitted(line))
+        unconnected = view.api.problem or any(host.link.problem for host in view.hosts)
+        if unconnected and (offer := offer_log()):
+            print(f"  {offer}")
     return int(health.level)

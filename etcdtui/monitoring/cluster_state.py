@@ -5,6 +5,7 @@ One lock, held only for dictionary work; nothing that can block happens under it
 
 from __future__ import annotations
 
+import logging
 import threading
 import time
 from collections import deque
@@ -25,6 +26,8 @@ from etcdtui.model.readings import Reading
 from etcdtui.monitoring.figure_history import record
 
 WAYS = 10  # round trips to a host that are kept
+
+log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
@@ -157,6 +160,8 @@ class ClusterState:
             if url in self._endpoints:
                 before = self._endpoints[url]
                 after = self._endpoints[url] = change(before)
+                if (problem := after.status.problem) != before.status.problem:
+                    log.info("etcd at %s: %s", url, problem or "answers again", extra={"about": url})
                 self._history = record(self._history, self._members.value, before, after, self.clock())
         self._tell()
 
@@ -191,11 +196,13 @@ class ClusterState:
             return self._told
 
     def api(self, facts: ApiFacts) -> None:
+        log.info("the API answers", extra={"about": "api"})
         with self._lock:
             self._api = self._api.good(facts, self.clock())
         self._tell()
 
     def api_failed(self, problem: Problem) -> None:
+        log.info("the API fails: %s", problem, extra={"about": "api"})
         with self._lock:
             self._api = self._api.failed(problem, self.clock())
         self._tell()
@@ -252,6 +259,7 @@ class ClusterState:
 
     def query_host(self, host: str, usable: int) -> None:
         """Record the host through which etcd is queried, and how many could be used."""
+        log.info("etcd is asked through %s", host or "no host", extra={"about": "query host"})
         with self._lock:
             self._speaking, self._voices = host, usable
         self._tell()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import shlex
 import threading
 import time
@@ -16,6 +17,8 @@ from etcdtui.text import command_line
 
 KEPT = 500
 REASON = 400  # longest reason that is kept, in characters
+
+log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,6 +79,8 @@ class CommandLog:
                 took = self._monotonic() - began
                 record = replace(record, status=status, seconds=took, error=error[:REASON])
                 self._records[number] = replace(record, times=self._times(record))
+        if began is not None and record is not None:
+            _log_outcome(record)
 
     def _times(self, record: CommandRecord) -> int:
         """Count repeated failures in one record: a dead host fails each second, and would push out others."""
@@ -169,6 +174,13 @@ class _LoggedStream:
         except EtcdTuiError as error:
             self._ended(self._inner.status(), _last_line(self._inner.stderr()) or error.message)
             raise
+
+
+def _log_outcome(record: CommandRecord) -> None:
+    outcome = "no exit code" if record.status is None else f"exit={record.status}"
+    about = f"{record.host} $ {record.title}"
+    said = f" ({record.error})" if record.error else ""
+    log.info("%s after %.2f s%s: %s", outcome, record.seconds, said, about, extra={"about": about})
 
 
 def _reason(error: BaseException) -> str:

@@ -6,6 +6,7 @@ The result arrives as one message.
 
 from __future__ import annotations
 
+import logging
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -44,6 +45,7 @@ def in_background(
             error = exc
             pump.post_message(CallEnded(lambda: failed(error)))
         except Exception as exc:
+            logging.getLogger(__name__).exception("background call %s", name)
             defect = EtcdTuiError(f"Defect in etcdtui ({name}): {type(exc).__name__}: {exc}")
             pump.post_message(CallEnded(lambda: failed(defect)))
         else:

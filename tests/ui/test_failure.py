@@ -29,7 +29,7 @@ def test_an_error_in_the_program_is_a_sentence(tmp_path):
         config.write_text(
             f'[clusters.prod]\nhosts = [{{ address = "127.0.0.1:{taken.getsockname()[1]}" }}]\n'
         )
-        words = [sys.executable, "-c", FAILS, "--config", str(config)]
+        words = [sys.executable, "-c", FAILS, "--config", str(config), "--log-file", str(tmp_path / "log")]
         with Program(words, environment(tmp_path), columns=80, lines=24) as program:
             assert program.when("1 Members", timeout=GIVE_UP), program.last_words()
             program.send("?")
@@ -38,3 +38,5 @@ def test_an_error_in_the_program_is_a_sentence(tmp_path):
     assert program.process.returncode == 70
     assert "etcdtui itself failed" in shown and "no such page" in shown
     assert "Traceback" not in shown and "a local variable" not in shown
+    logged = (tmp_path / "log").read_text()
+    assert "in action_help" in logged and "ValueError" in logged and "a local variable" not in logged

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from etcdtui.cli.advice import tell
 from etcdtui.cli.cluster import cluster_config
 from etcdtui.cli.options import UNKNOWN, Commands, Shared
 from etcdtui.cli.session import (
@@ -23,7 +24,7 @@ from etcdtui.cli.session import (
     run_to_end,
 )
 from etcdtui.errors import ConfigError, NotAllowed
-from etcdtui.terminal_output import say
+from etcdtui.terminal_output import fitted
 
 if TYPE_CHECKING:
     from etcdtui.cli.backup import prometheus
@@ -79,6 +80,7 @@ def _backup(options: argparse.Namespace) -> int:
             second_node=options.second_node,
             yes=options.yes,
             as_json=options.json,
+            verbose=options.verbose,
             metrics=metrics,
         )
 
@@ -89,7 +91,7 @@ def _backups(options: argparse.Namespace) -> int:
 
 def _prune(options: argparse.Namespace) -> int:
     chosen = _kept_by(cluster_config(options), options.keep)
-    return prune(chosen, yes=options.yes, as_json=options.json)
+    return prune(chosen, yes=options.yes, as_json=options.json, verbose=options.verbose)
 
 
 def _kept_by(config: ClusterConfig, rule: Rule | None) -> ClusterConfig:
@@ -112,6 +114,7 @@ def backup(
     second_node: bool = False,
     yes: bool,
     as_json: bool,
+    verbose: bool = False,
     metrics: prometheus.MetricsFile,
 ) -> int:
     """Exit codes 0: verified and in every location; 1: verified, but a later
@@ -129,9 +132,9 @@ def backup(
             hosts = [host_state.name for host_state in cluster.view().hosts]
             check_names("host", [host] if host and hosts else (), hosts)
             for problem in find_store_problems(cluster.wait(places_listed, STORES), stores or configured):
-                say(f"etcdtui: a store fails: {problem}", sys.stderr)
+                tell(f"etcdtui: a store fails: {problem}", sys.stderr)
             procedure = operations.plan(BackupRequest(host, stores, second_node))
-            code = run_to_end(procedure, operations, yes=yes, as_json=as_json)
+            code = run_to_end(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
             if second_node and not procedure.decided.second:
                 code = max(code, SHORT)  # no other node could take the copy
         except NotAllowed as refusal:
@@ -157,8 +160,10 @@ def backups(config: ClusterConfig, *, as_json: bool, metrics: Path | None) -> in
         if as_json:
             print(json.dumps(listing.as_json(view), indent=2))
         else:
-            for line in listing.table(view):
-                print(line)
+            header, *lines = listing.table(view)
+            print(fitted(header))
+            for number, line in enumerate(lines):
+                print(fitted(line, column=header.index("WHERE") if number < len(view.known_backups) else 0))
         last = last_proven(view)
         good = (
             last is not None
@@ -170,7 +175,7 @@ def backups(config: ClusterConfig, *, as_json: bool, metrics: Path | None) -> in
         return GOOD if good else UNKNOWN if could_have else SHORT
 
 
-def prune(config: ClusterConfig, *, yes: bool, as_json: bool) -> int:
+def prune(config: ClusterConfig, *, yes: bool, as_json: bool, verbose: bool = False) -> int:
     """Exit codes 0: everything that may be removed is; 1: something may be removed, but --yes is missing; 2:
     a removal failed, or a location with a rule could not be listed."""
     from etcdtui.cli.backup import backups_text as listing
@@ -189,12 +194,12 @@ def prune(config: ClusterConfig, *, yes: bool, as_json: bool) -> int:
         except NotAllowed as refusal:
             print_refusal(refusal, as_json)
             return NONE
-        console = Console(procedure, yes=yes, as_json=as_json)
+        console = Console(procedure, yes=yes, as_json=as_json, verbose=verbose)
         finished = run(console, operations.run)
         rule_of = rules_of(cluster.backup_locations)
         silent = [sentence for place, sentence in listing.silent(cluster.view()) if not rule_of(place).empty]
         for sentence in silent:
-            say(f"etcdtui: {sentence} Nothing was removed there.", sys.stderr)
+            tell(f"etcdtui: {sentence} Nothing was removed there.", sys.stderr)
         if finished.ending is Ending.DONE:
             return NONE if silent else GOOD
         return SHORT if finished.ending is Ending.CANCELLED and not yes else NONE
@@ -210,4 +215,4 @@ def _mention(operations: Operations) -> None:
     left = operations.interrupted(look=False)
     if left:
         more = f" {len(left) - 1} more: etcdtui resume." if len(left) > 1 else ""
-        say(f"etcdtui: {left[0].sentence} Go on: etcdtui resume {left[0].id}{more}", sys.stderr)
+        tell(f"etcdtui: {left[0].sentence} Go on: etcdtui resume {left[0].id}{more}", sys.stderr)

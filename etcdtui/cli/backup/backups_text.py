@@ -24,15 +24,18 @@ def table(view: ClusterView) -> Iterator[str]:
         if unlisted:
             none = f"No backup of {clean(view.name)} in the places that could be listed."
         yield f"{none} {looked_in(view)}".strip()
-    else:
-        yield f"{'TAKEN':<18} {'AGE':>14} {'SIZE':>6} {'REVISION':>12}  {'VERIFIED':<15} WHERE"
+    rows = [("TAKEN", "AGE", "SIZE", "REVISION", "VERIFIED", "WHERE")] if view.known_backups else []
     for backup in view.known_backups:
         old = backup.age(view.now)
         ago = "?" if old is None else f"{age(old)}, old" if old > view.max_backup_age else age(old)
         revision = grouped(backup.revision) if backup.revision is not None else ""
         state, _ = verdict(backup, foreign_to(view, backup))
         where = ", ".join(clean(label, 60) for label in backup.places)
-        yield f"{backup.stamp:<18} {ago:>14} {size(backup.size):>6} {revision:>12}  {state:<15} {where}"
+        rows.append((backup.stamp, ago, size(backup.size), revision, state, where))
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    for *cells, where in rows:
+        aligned = (f"{cell:{side}{wide}}" for cell, side, wide in zip(cells, "<>>><", widths, strict=False))
+        yield "  ".join((*aligned, where))
     yield from unlisted
 
 

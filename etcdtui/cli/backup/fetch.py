@@ -38,11 +38,24 @@ def register(commands: Commands, shared: Shared) -> None:
 
 def _run(options: argparse.Namespace) -> int:
     identity = options.identity.absolute() if options.identity else None
-    return fetch(cluster_config(options), options.stamp, options.store, identity, as_json=options.json)
+    return fetch(
+        cluster_config(options),
+        options.stamp,
+        options.store,
+        identity,
+        as_json=options.json,
+        verbose=options.verbose,
+    )
 
 
 def fetch(
-    config: ClusterConfig, stamp: str, store: str | None, identity: Path | None, *, as_json: bool
+    config: ClusterConfig,
+    stamp: str,
+    store: str | None,
+    identity: Path | None,
+    *,
+    as_json: bool,
+    verbose: bool = False,
 ) -> int:
     """Exit codes 0: it is here and verified; 2: it is not."""
     from etcdtui.model.backups.locations import HERE
@@ -61,4 +74,4 @@ def fetch(
         except NotAllowed as refusal:
             print_refusal(refusal, as_json)
             return NONE
-        return run_to_end(procedure, operations, yes=False, as_json=as_json)
+        return run_to_end(procedure, operations, yes=False, as_json=as_json, verbose=verbose)

@@ -15,6 +15,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from etcdtui.cli.advice import tell
 from etcdtui.cli.cluster import backup_folders, cluster_config
 from etcdtui.cli.options import Commands, Shared, local_path
 from etcdtui.errors import Cancelled, ConfigError, EtcdTuiError
@@ -173,21 +174,21 @@ def _tell(as_json: bool) -> Tell:
     """Progress as one line for each task; on standard error if the result is JSON."""
     last = ""
 
-    def tell(what: str, done: int, total: int) -> None:
+    def announce(what: str, done: int, total: int) -> None:
         nonlocal last
         if what != last:
             last = what
             say(f"… {clean(what, 200)}", sys.stderr if as_json else sys.stdout)
 
-    return tell
+    return announce
 
 
 def _print(done: Rehearsed) -> None:
     say(clean(str(done.snapshot), 4000))
     for check in done.checks:
-        say(f"  {_SIGNS.get(check.outcome.value, '·')} {check.name}: {clean(check.sentence, 2000)}")
+        tell(f"  {_SIGNS.get(check.outcome.value, '·')} {check.name}: {clean(check.sentence, 2000)}")
     words = " ".join(word for word in (done.sentence, done.hint, done.kept) if word)
-    say(f"  {_SIGNS.get(done.outcome.value, '–')} {clean(words, 4000)} ({done.seconds:.1f} s)")
+    tell(f"  {_SIGNS.get(done.outcome.value, '–')} {clean(words, 4000)} ({done.seconds:.1f} s)")
 
 
 def _as_json(done: Rehearsed) -> dict[str, Any]:

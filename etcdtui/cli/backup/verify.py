@@ -12,12 +12,13 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from etcdtui.cli.advice import phrase
 from etcdtui.cli.backup import verify_text
 from etcdtui.cli.backup.verify_text import Verified
 from etcdtui.cli.cluster import backup_folders, cluster_config
 from etcdtui.cli.options import Commands, Shared
 from etcdtui.errors import EtcdTuiError
-from etcdtui.terminal_output import Ticker
+from etcdtui.terminal_output import Ticker, draw_bar, is_terminal
 from etcdtui.text import clean, size
 
 if TYPE_CHECKING:
@@ -106,7 +107,7 @@ def verify(
         for each in _verified(named, Path(what).name == named.file, prove):
             results.append(each)
             if not as_json:
-                print(*verify_text.lines(each), sep="\n", flush=True)
+                print(*map(phrase, verify_text.lines(each)), sep="\n", flush=True)
     if not results:
         raise none_in(what)
     outcomes, whole = [each.good for each in results], verify_text.sum_up(results)
@@ -125,9 +126,9 @@ def show_progress(words: Callable[[int, int], str], path: Path) -> Iterator[Call
 
     def progress(done: int, total: int) -> None:
         nonlocal printed_at
-        if (now := time.monotonic()) - printed_at >= EVERY:
+        if (now := time.monotonic()) - printed_at >= EVERY and is_terminal(sys.stderr):
             printed_at = now
-            ticker.over(f"  {words(done, total)}  {clean(path.name, 60)}")
+            ticker.over(f"  {draw_bar(done, max(total, 1))} {words(done, total)}  {clean(path.name, 60)}")
 
     try:
         yield progress

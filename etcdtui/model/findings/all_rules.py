@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
@@ -42,6 +43,8 @@ RULES: tuple[Rule, ...] = (
 )
 _ORDER = {severity: place for place, severity in enumerate(Severity)}
 
+log = logging.getLogger(__name__)
+
 
 def find(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
     """All findings in a stable order, the most serious first."""
@@ -59,6 +62,7 @@ def _apply(rule: Rule, view: ClusterView, health: ClusterHealth) -> list[Finding
         return [offer_handover(view, health, finding) for finding in rule(view, health)]
     except Exception as exc:
         name = getattr(rule, "__name__", "?").replace("_", " ")
+        log.exception("rule %s", name)
         return [
             Finding(
                 Code.INTERNAL_ERROR,

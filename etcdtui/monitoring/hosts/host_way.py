@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -29,6 +30,8 @@ AGAIN = 30.0  # seconds between retries of SSH while the API is in use
 API_AGAIN = 2.0  # the same for the API while neither works: single requests fail when etcd is unhealthy
 OPEN = 90.0  # seconds for a debug pod to start and run a first command
 CONNECT = 8.0  # seconds for a new connection to be made
+
+log = logging.getLogger(__name__)
 
 
 class Node(Runner, Protocol):
@@ -126,7 +129,8 @@ class HostWay:
         if self._echo is not None or self.reach is Reach.DEBUG_POD:
             try:
                 return self._beat(timeout)
-            except EtcdTuiError:
+            except EtcdTuiError as error:
+                log.info("%s is lost %s: %s", self.host, self.reach.by, error, extra={"about": self.host})
                 self._let_go()
                 self._forget_tries()
         try:
@@ -234,6 +238,8 @@ class HostWay:
     def _take(self, reach: Reach) -> Ping:
         """Switch to the connection of a successful attempt."""
         taken = self._tries.pop(reach).echo
+        instead = " instead of SSH" if reach is Reach.API else ""
+        log.info("%s is reached %s%s", self.host, reach.by, instead, extra={"about": self.host})
         self._in_use, self._worked = reach, self._worked or reach is Reach.SSH
         if reach is Reach.SSH:
             self._forget_tries()

@@ -63,6 +63,7 @@ class Watcher(ABC):
                 began = time.monotonic()
             error = self._attempt()
             if error is not None and not self.closed.is_set():
+                log.info("%s: %s", self.name, error)
                 self._record(error)
             self.state.round_done(self, began)
             due = max(due + self.period, time.monotonic() + 0.05)

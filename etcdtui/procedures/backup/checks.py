@@ -10,7 +10,7 @@ from etcdtui.procedures.backup import choose_host as choice
 from etcdtui.procedures.backup import verify_on_host as proof
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.engine.deferred import deferred, precheck
-from etcdtui.procedures.engine.procedure import Gate, StepContext
+from etcdtui.procedures.engine.procedure import Gate, StepContext, pass_with
 from etcdtui.procedures.states import GateKind
 from etcdtui.refusals import Refusal
 from etcdtui.text import age, listed, size
@@ -29,12 +29,11 @@ def still_right(world: StepContext, decided: BackupDecision) -> CheckResult:
     candidate = choice.assess(view, host, decided.layout, decided.need)
     if isinstance(candidate, choice.Unfit):
         return CheckResult(False, f"No backup from {decided.host} now: {candidate.why}. Plan it again.")
-    words = (choice.api_word(view), choice.unchecked_word(view, host), choice.ill_word(view))
-    return CheckResult(
-        True,
-        f"{decided.host} is healthy, {size(candidate.disk.free)} free on {candidate.disk.path}. "
-        f"{' '.join(word for word in words if word)}",
-    )
+    sentence = f"{decided.host} is healthy, {size(candidate.disk.free)} free on {candidate.disk.path}."
+    rollout, doubts = choice.api_word(view), (choice.unchecked_word(view, host), choice.ill_word(view))
+    if choice.is_rollout_known(view):
+        return pass_with(f"{sentence} {rollout}", *doubts)
+    return pass_with(sentence, rollout, *doubts)
 
 
 @precheck(Refusal.NO_ACCESS)
@@ -85,23 +84,19 @@ def verified(world: StepContext, decided: BackupDecision) -> CheckResult:
             f"The static resources of the backup {made.stamp} on {decided.host} cannot be unpacked: "
             f"{trouble}. Take another one.",
         )
-    return CheckResult(True, _success(decided, made, verification, listing))
+    return _success(decided, made, verification, listing)
 
 
 def _success(
     decided: BackupDecision, made: BackupSet, verification: proof.HostVerification, listing: proof.Listing
-) -> str:
+) -> CheckResult:
     files = listed([f"{f.name} ({size(f.size)})" for f in sorted(made.files, key=lambda f: f.name)])
-    proven = (
-        "The snapshot fits its checksum and the static resources can be unpacked."
-        if verification.checksum
-        else "The static resources can be unpacked; the snapshot's checksum could not be computed there."
-    )
-    words = (
-        f"{files} are in {decided.folder} on {decided.host}. {proven}",
-        proof.modes(made, listing.owners),
-    )
-    return " ".join(word for word in words if word)
+    there, modes = f"{files} are in {decided.folder} on {decided.host}.", proof.modes(made, listing.owners)
+    if verification.checksum:
+        proven = "The snapshot fits its checksum and the static resources can be unpacked."
+        return pass_with(f"{there} {proven}", modes)
+    unproven = "The static resources can be unpacked; the snapshot's checksum could not be computed there."
+    return pass_with(there, unproven, modes)
 
 
 def _snapshot(made: BackupSet) -> str:

@@ -98,6 +98,11 @@ def refuse_backup(view: ClusterView) -> None:
         raise NotAllowed(message, "Wait until it has ended.", code=Refusal.BUSY)
 
 
+def is_rollout_known(view: ClusterView) -> bool:
+    facts = view.api.current(view.now, FRESH_API)
+    return facts is not None and not _unknown(facts)
+
+
 def api_word(view: ClusterView) -> str:
     """The operators' rollout state, as a sentence, if nothing prevents the backup."""
     facts = view.api.current(view.now, FRESH_API)

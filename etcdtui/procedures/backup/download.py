@@ -30,7 +30,7 @@ from etcdtui.procedures.backup import verify_on_host as backup_proof
 from etcdtui.procedures.backup.arrived import SIGN, prove_arrived
 from etcdtui.procedures.backup.decision import BackupDecision, BackupFolders
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
-from etcdtui.procedures.engine.procedure import Reporter, StepContext
+from etcdtui.procedures.engine.procedure import Reporter, StepContext, pass_with
 from etcdtui.refusals import Refusal
 from etcdtui.remote.download import Source, fetch
 from etcdtui.text import size
@@ -160,11 +160,13 @@ def _prove(world: StepContext, report: Reporter, folder: Path, arrival: Arrival)
             False, f"{proof.name} is whole, but {manifests.NOT_RESTORED}", code=Refusal.BAD_BACKUP
         )
     said = [proof.verdict, came.resources.verdict]
+    warnings: list[str] = []
     if live := [e.status.value.revision for e in view.endpoints if e.status.value is not None]:
-        said.append(behind(proof.facts.last_revision, max(live)))
+        ahead = proof.facts.last_revision > max(live)
+        (warnings if ahead else said).append(behind(proof.facts.last_revision, max(live)))
     if whose.foreign is None:
-        said.append(f"{whose.sentence} A restore asks to type that you accept it.")
-    return CheckResult(True, " ".join(said))
+        warnings.append(f"{whose.sentence} A restore asks to type that you accept it.")
+    return pass_with(" ".join(said), *warnings)
 
 
 def _taken(view: ClusterView, made: BackupSet, *, just_taken: bool) -> float:

@@ -24,7 +24,7 @@ from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.arrived import prove_arrived
 from etcdtui.procedures.engine.deferred import deferred_work
-from etcdtui.procedures.engine.procedure import Reporter, StepContext
+from etcdtui.procedures.engine.procedure import Reporter, StepContext, pass_with
 from etcdtui.refusals import Refusal
 from etcdtui.stores.backup_locations import ConfiguredStore
 from etcdtui.stores.base import Store, WrongDigest
@@ -196,8 +196,8 @@ def _prove(world: StepContext, wanted: Wanted, folder: Path, report: Reporter) -
     if whose.foreign and manifest.openshift_id != fetched_manifest.openshift_id:
         said = f"{proof.name} is not to be restored here. {whose.sentence}"
         return CheckResult(False, said, code=Refusal.OTHER_CLUSTER)
-    note = "" if whose.foreign is False else f" {whose.sentence}"
-    return CheckResult(True, f"{proof.verdict} {came.resources.verdict} Both are in {folder}.{note}")
+    note = "" if whose.foreign is False else whose.sentence
+    return pass_with(f"{proof.verdict} {came.resources.verdict} Both are in {folder}.", note)
 
 
 def _manifest_there(store: Store, wanted: Wanted) -> tuple[bytes, Manifest]:

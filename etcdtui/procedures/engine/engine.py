@@ -5,6 +5,7 @@ An interrupted run continues where its record ends; only a repeatable command ma
 
 from __future__ import annotations
 
+import logging
 import traceback
 from collections.abc import Callable
 from contextlib import suppress
@@ -53,6 +54,8 @@ __all__ = ["Engine", "Intervals", "Jobs"]
 
 TIDY = 5.0  # seconds for deleting the record of an ended job from its host
 FINAL = {Refusal.DATABASE_FULL, Refusal.ALL_REFUSED}  # no retry can pass: the run ends, for a new plan
+
+log = logging.getLogger(__name__)
 
 
 class Engine:
@@ -107,6 +110,7 @@ class Engine:
         return self._show(finished)
 
     def _show(self, finished: Finished) -> Finished:
+        log.info("%s: %s: %s", self._procedure.id, finished.word, finished.sentence)
         with suppress(Exception):
             self._emit(finished)
         return finished
@@ -157,6 +161,7 @@ class _StepSequence:
         except EtcdTuiError as exc:
             return self._broken(str(exc))
         except Exception as exc:
+            log.exception("%s failed", self._procedure.id)
             with suppress(JournalError):
                 self._session.note("error", self._step, traceback=traceback.format_exc())
             return self._broken(

@@ -22,7 +22,7 @@ class UserAnswer:
 class StepChanged:
     """A step changed state; ``sentence`` gives the reason or the result. ``gate`` is its question, made for
     the present state. ``needless``: it was skipped because nothing was left to do; ``declined``: because the
-    user said no."""
+    user said no. ``warning``: what of the sentence of a done step must not be overlooked."""
 
     step: str
     state: StepState
@@ -31,6 +31,7 @@ class StepChanged:
     gate: Gate | None = None
     needless: bool = False
     declined: bool = False
+    warning: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -362,3 +362,12 @@ NEXT_STEPS: Final = "next"
 
 LEFT: Final = "left"
 """Fact of a procedure's last step: a clause on what turned out incomplete."""
+
+WARNING: Final = "warning"
+"""Fact of any step: what is shown of its sentence even where the rest is not."""
+
+
+def pass_with(sentence: str, *warnings: str) -> CheckResult:
+    """A success whose sentence ends with those ``warnings`` that are not empty."""
+    warning = " ".join(filter(None, warnings))
+    return CheckResult(True, f"{sentence} {warning}".strip(), {WARNING: warning} if warning else {})

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+import logging
 import threading
 import time
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from types import MappingProxyType
 from typing import Any, TypeVar
@@ -15,12 +15,14 @@ from etcdtui.model.cluster.lock import REFRESH
 from etcdtui.procedures.engine.answers import Mailbox
 from etcdtui.procedures.engine.events import Event, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.history import RunHistory
-from etcdtui.procedures.engine.procedure import Gate, Step
+from etcdtui.procedures.engine.procedure import WARNING, Gate, Step
 from etcdtui.procedures.journal.writer import Record
 from etcdtui.procedures.states import Choice, StepState
 
 T = TypeVar("T")
 OUTPUT_LIMIT = 1024 * 1024  # most characters of one command's output that are passed on
+
+log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,6 +99,7 @@ class RunSession:
         if gate is not None and gate.facts:
             note["asked"] = dict(gate.facts)
         self.note("state", step, **note, facts=dict(facts))
+        log.info("%s: %s %s", step.title, state.value, sentence, extra={"about": step.key})
         self.tell(replace(self.settled(step), sentence=sentence, choices=choices, gate=gate))
 
     def settled(self, step: Step) -> StepChanged:
@@ -104,12 +107,17 @@ class RunSession:
         past = self.history.of(step.key)
         needless, declined = (past.facts.get(name) is True for name in ("not_needed", "declined"))
         state = past.state or StepState.TO_COME
-        return StepChanged(step.key, state, past.sentence, needless=needless, declined=declined)
+        warning = str(past.facts.get(WARNING, ""))
+        return StepChanged(
+            step.key, state, past.sentence, needless=needless, declined=declined, warning=warning
+        )
 
     def tell(self, event: Event) -> None:
         """Send an event to the screen, whose errors must not end a procedure."""
-        with suppress(Exception):
+        try:
             self._emit(event)
+        except Exception:
+            log.exception("an event cannot be shown")
 
     def begin(self, elapsed: float = 0.0) -> None:
         """Start a step's clock, ``elapsed`` seconds ago."""

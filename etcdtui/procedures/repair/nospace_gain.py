@@ -15,7 +15,15 @@ from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.space import Space
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
-from etcdtui.procedures.engine.procedure import Gate, Labelled, LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.engine.procedure import (
+    Gate,
+    Labelled,
+    LocalWork,
+    Reporter,
+    Step,
+    StepContext,
+    pass_with,
+)
 from etcdtui.procedures.space import Measurable
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import clean, listed, size
@@ -100,7 +108,7 @@ def _measure(world: StepContext, report: Reporter, file: int) -> CheckResult:
     except Cancelled:
         raise
     except EtcdTuiError as error:  # the repair does not depend on it
-        return CheckResult(True, f"Not measured: {error}")
+        return pass_with("", f"Not measured: {error}")
     gain = _describe(space, judge(world.view()).members)
     return CheckResult(True, f"{GAIN}: {gain[0][1]}.", {"gain": [list(line) for line in gain]})
 

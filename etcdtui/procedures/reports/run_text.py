@@ -19,22 +19,25 @@ def lines(
     runs = [journal.read(run_id)] if run_id else journal.runs(cluster)
     if not runs and not as_json:
         yield f"The journal in {journal.directory} is empty."
+    wide = max([len("CLUSTER"), *(len(clean(run.cluster, 24)) for run in runs)])
+    if runs and not as_json and not run_id:
+        yield f"{'BEGUN':<19}  {'STATE':<11}  {'CLUSTER':<{wide}}  WHAT, AND ITS ID"
     for run in runs:
         if as_json:
             yield from map(_as_json, run.entries)
         elif run_id:
             yield from in_full(run)
         else:
-            yield in_a_line(run)
+            yield in_a_line(run, wide)
 
 
-def in_a_line(run: RunRecord) -> str:
+def in_a_line(run: RunRecord, wide: int = 0) -> str:
     """Start, ending, cluster and title, and the reason if it was abandoned."""
     ended = how(run)
     why = f"  “{clean(run.abandoned, 200)}”" if ended == "abandoned" else ""
     return (
-        f"{_clock(run.began, date=True)}  {ended:<11}  {clean(run.cluster, 24)}  {clean(run.title, 60)}  "
-        f"{run.id}{why}"
+        f"{_clock(run.began, date=True)}  {ended:<11}  {clean(run.cluster, 24):<{wide}}  "
+        f"{clean(run.title, 60)}  {run.id}{why}"
     )
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import logging
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -43,6 +44,8 @@ BRIEF_TRIES = 3  # attempts of a read before the one that gets all its time
 BUSY_PAUSE = 0.7  # seconds
 
 MERGE = "application/merge-patch+json"
+
+log = logging.getLogger(__name__)
 
 
 class WriteLog(Protocol):
@@ -141,6 +144,7 @@ class Api:
         fresh = client.ApiClient(configuration=settings)
         with self._lock:
             old, self._client = self._client, fresh
+        log.info("API %s, with the credentials of %s", self.server, self._source)
         if old is not None:
             old.rest_client.pool_manager.clear()
 

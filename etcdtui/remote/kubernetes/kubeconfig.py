@@ -9,6 +9,7 @@ from __future__ import annotations
 import base64
 import contextlib
 import os
+import re
 import threading
 from datetime import UTC, datetime
 from pathlib import Path
@@ -229,8 +230,10 @@ def _current(paths: str) -> tuple[str, str | None]:
             ) from exc
         except MarkedYAMLError as exc:
             line = f"line {exc.problem_mark.line + 1}: " if exc.problem_mark else ""
+            # What the parser quotes at length may be a token.
+            problem = re.sub(r"'[^' ]{16,}'", "…", exc.problem or "it cannot be read")
             raise ConfigError(
-                f"The kubeconfig {path} is not valid YAML: {line}{clean(exc.problem or str(exc), 200)}.",
+                f"The kubeconfig {path} is not valid YAML: {line}{clean(problem, 200)}.",
                 strange_sign(text) or "Correct that line, or log in again: oc login.",
             ) from exc
         if raw is None:

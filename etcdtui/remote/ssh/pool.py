@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import threading
 import time
 from collections.abc import Callable
@@ -17,6 +18,8 @@ PAUSES = (1.0, 2.0, 4.0, 8.0, 15.0)
 """Seconds before the next attempt after the first, second … failed one."""
 TURNED_AWAY = 120.0
 """Seconds after a refused login: repeated failures can get an address banned."""
+
+log = logging.getLogger(__name__)
 
 
 class Pool:
@@ -116,6 +119,7 @@ class Pool:
             failure = as_error(exc, self.name)
             if failure is not exc:
                 failure.__cause__ = exc
+        log.info("SSH to %s: %s", self.name, failure or "connected", extra={"about": self.name})
         with self._changed:
             self._connecting = False
             if link is not None and not self._closed:

@@ -58,7 +58,8 @@ def test_several_were_and_one_must_be_named(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert resume(monkeypatch, Past(FIRST, SECOND)) == 3
-    said = capsys.readouterr().out.splitlines()
+    header, *said = capsys.readouterr().out.splitlines()
+    assert header.split() == ["ID", "STATE"]
     assert said[0] == f"backup-1  {FIRST.sentence} It has ended well." and said[1].startswith("prune-2")
     assert "etcdtui resume ID" in said[-1]
     assert resume(monkeypatch, Past(FIRST, SECOND), as_json=True) == 3

@@ -66,7 +66,7 @@ def test_one_line_an_event(tmp_path: Path) -> None:
     assert finished.ending is Ending.DONE
     assert said.splitlines() == [
         "running   Bring it off",
-        "done      Bring it off: It is there.",
+        "done      Bring it off",
         "done      It is there.",
     ]
 

@@ -245,7 +245,8 @@ class TestAlive:
 
 class TestListed:
     def line(self, journal: Journal) -> str:
-        (line,) = lines(journal, None)
+        *header, line = lines(journal, None)
+        assert [one.split()[:3] for one in header] == [["BEGUN", "STATE", "CLUSTER"]] * len(journal.runs())
         return line
 
     def test_how_each_run_stands(self, journal: Journal) -> None:

@@ -1,0 +1,50 @@
+"""``etcdtui completion``: a script for the shell, which then completes without starting etcdtui."""
+
+from __future__ import annotations
+
+import argparse
+import re
+from typing import cast
+
+from etcdtui.cli.options import Commands, Shared
+
+_PATHS = re.compile("FILE|PATH|DIR|BACKUP")
+
+
+def register(commands: Commands, shared: Shared) -> None:
+    """``etcdtui completion``."""
+    command = commands.add_parser(
+        "completion", description="Prints a script. Where it goes: etcdtui help commands.", codes="0 printed"
+    )
+    command.add_argument("shell", choices=("bash", "zsh"))
+    command.set_defaults(run=lambda options: _print_script(commands, options.shell))
+
+
+def _print_script(commands: Commands, shell: str) -> int:
+    import shtab
+
+    from etcdtui.lab.__main__ import _parser
+
+    parser = commands.build_all()
+    lab = _parser("etcdtui lab")
+    lab.description = "the demo's control plane alone"
+    cast(dict[str, object], parser.commands)["lab"] = lab  # it has its own command line
+    _offer_values(parser, shtab.FILE)
+    print(shtab.complete(parser, shell))
+    return 0
+
+
+def _offer_values(parser: argparse.ArgumentParser, files: object) -> None:
+    from etcdtui.lab.faults.actions import ACTIONS
+    from etcdtui.manual.pages import pages
+
+    for action in parser._actions:
+        if isinstance(action, argparse._SubParsersAction):
+            for command in action.choices.values():
+                _offer_values(command, files)
+        elif action.metavar == "TOPIC":
+            action.choices = [page.topic for page in pages()]
+        elif action.metavar == "ACTION":
+            action.choices = list(ACTIONS)
+        elif _PATHS.search(str(action.metavar)):
+            vars(action)["complete"] = files

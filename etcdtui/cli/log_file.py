@@ -1,0 +1,150 @@
+"""``--log-file``: what etcdtui's own loggers say, in a private file of bounded size.
+
+The loggers of libraries stay out: theirs quote headers and bodies.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import platform
+import re
+import shlex
+import stat
+import sys
+import threading
+import traceback
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from io import TextIOWrapper
+from logging.handlers import RotatingFileHandler
+from pathlib import Path
+
+from etcdtui import __version__
+from etcdtui.errors import ConfigError, EtcdTuiError
+from etcdtui.procedures.journal.writer import without_secrets
+from etcdtui.terminal_output import say
+from etcdtui.text import clean, reason
+
+LIMIT = 5 * 2**20  # bytes of the file, and of the one before it
+AGAIN = 600.0  # seconds after which the same line is written again
+SUBJECTS = 2000  # whose last line is remembered
+
+# Messages of other exceptions may quote what was parsed, or a response with its headers.
+_HARMLESS = (EtcdTuiError, OSError, AttributeError, NameError, ImportError, ArithmeticError, IndexError)
+_TOKENS = re.compile(
+    r"sha256~[\w-]+|\beyJ[\w-]+\.[\w-]+\.[\w-]*|AGE-SECRET-KEY-\w+|\bLS0tLS1CRUdJT[\w+/=]+"
+    r"|(?<=Bearer )[\w.~+/=-]+|(?:(?<=Signature=)|(?<=Credential=))[^\s&,]+"
+)
+_SECRET_NAME = re.compile("TOKEN|SECRET|PASS|_KEY", re.IGNORECASE)
+_FIGURE = re.compile(r"(?<![\w.:-])\d+(?:\.\d+)?(?![\w.:])")  # seconds and offsets, no part of a name
+
+log = logging.getLogger("etcdtui")
+
+
+@contextmanager
+def write_log(path: Path, words: Sequence[str]) -> Iterator[None]:
+    """Log to ``path`` meanwhile, also what ends a thread. Raises ConfigError."""
+    try:
+        # Resolved, so that a rotation renames the file and not a link to it, such as /dev/stderr.
+        handler = _PrivateFile(path.resolve() if path.is_file() else path, "a", LIMIT, backupCount=1)
+    except OSError as error:
+        raise ConfigError(
+            f"The log {clean(str(path))} cannot be written: {reason(error)}.",
+            "Name another file with --log-file.",
+        ) from error
+    handler.setFormatter(_Formatter("%(asctime)s %(process)d %(levelname)s %(module)s: %(message)s"))
+    handler.addFilter(_Changes())
+    usual, level = threading.excepthook, log.level
+
+    def log_thread(ended: threading.ExceptHookArgs) -> None:
+        log.error("thread %s failed", ended.thread.name if ended.thread else "", exc_info=ended.exc_value)
+        usual(ended)
+
+    threading.excepthook = log_thread
+    log.addHandler(handler)
+    log.setLevel(logging.INFO)
+    system = f"Python {platform.python_version()}, {platform.system()} {platform.release()}"
+    log.info("etcdtui %s (%s) starts: %s", __version__, system, shlex.join(words))
+    try:
+        yield
+    finally:
+        threading.excepthook = usual
+        log.setLevel(level)
+        log.removeHandler(handler)
+        with suppress(OSError):  # of a line that could not be written before
+            handler.close()
+        if handler.trouble:
+            say(f"etcdtui: The log {clean(str(path))} is incomplete: {handler.trouble}.", sys.stderr)
+
+
+class _PrivateFile(RotatingFileHandler):
+    trouble = ""
+
+    def _open(self) -> TextIOWrapper:
+        # Not blocking: a pipe that nobody reads must not hold up a procedure.
+        descriptor = os.open(self.baseFilename, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NONBLOCK, 0o600)
+        try:
+            if stat.S_ISREG(os.fstat(descriptor).st_mode):
+                os.fchmod(descriptor, 0o600)
+        except OSError:
+            os.close(descriptor)
+            raise
+        return open(descriptor, "a", encoding="utf-8", errors="replace")
+
+    def handleError(self, record: logging.LogRecord) -> None:
+        """Told at the end: logging would print a traceback over the screen."""
+        self.trouble = reason(sys.exception() or OSError())
+
+
+class _Changes(logging.Filter):
+    """Drops a line that repeats the last one about its subject: ``extra={"about": …}``, else its text."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._lock = threading.Lock()
+        self._last: dict[str, tuple[str, float]] = {}
+
+    def filter(self, record: logging.LogRecord) -> bool:
+        line = _FIGURE.sub("#", record.getMessage()) + str(record.exc_info[0] if record.exc_info else "")
+        subject = f"{record.name} {_FIGURE.sub('#', getattr(record, 'about', line))}"
+        with self._lock:
+            said, at = self._last.get(subject, ("", 0.0))
+            if said == line and record.created - at < AGAIN:
+                return False
+            if len(self._last) >= SUBJECTS:
+                del self._last[next(iter(self._last))]
+            self._last[subject] = line, record.created
+        return True
+
+
+class _Formatter(logging.Formatter):
+    """One line a record, then its traceback; without secrets, and without anything that a terminal obeys."""
+
+    def format(self, record: logging.LogRecord) -> str:
+        record.message, record.asctime = record.getMessage(), self.formatTime(record)
+        lines = [clean(_hide_secrets(self.formatMessage(record)), 4000)]
+        if record.exc_info:
+            trace = _hide_secrets("".join(_describe_failure(record.exc_info[1])))
+            lines += [f"  {clean(line, 4000)}" for line in trace.splitlines()]
+        return "\n".join(lines)
+
+
+def _describe_failure(error: BaseException | None) -> Iterator[str]:
+    """The error, then its causes."""
+    seen: list[BaseException] = []
+    while error is not None and error not in seen:
+        yield "Caused by:\n" if seen else "Traceback (most recent call last):\n"
+        yield from traceback.format_tb(error.__traceback__)
+        yield f"{type(error).__name__}{f': {error}' if isinstance(error, _HARMLESS) else ''}\n"
+        seen.append(error)
+        # Textual wraps the error of a worker.
+        inner = error.__cause__ or error.__context__ or getattr(error, "error", None)
+        error = inner if isinstance(inner, BaseException) else None
+
+
+def _hide_secrets(text: str) -> str:
+    for name, value in os.environ.items():
+        if len(value) >= 8 and _SECRET_NAME.search(name):
+            text = text.replace(value, "…")
+    return _TOKENS.sub("…", without_secrets(text))

@@ -1,0 +1,41 @@
+"""``etcdtui completion``, tried in bash."""
+
+from __future__ import annotations
+
+import subprocess
+
+import pytest
+
+from etcdtui.cli.main import main
+from tests.waiting import GIVE_UP
+
+COMPLETE = """
+eval "$(cat)"
+COMP_WORDS=(etcdtui "$@"); COMP_CWORD=$#
+_shtab_etcdtui; echo "${COMPREPLY[@]}"
+"""
+
+
+@pytest.mark.parametrize(
+    ("typed", "offered"),
+    [
+        ("ba", "backup backups"),
+        ("backup --sec", "--second-node"),
+        ("status --log", "--log-file"),
+        ("help reten", "retention"),
+        ("lab up --rel", "--release"),
+        ("demo --er", ""),
+    ],
+)
+def test_bash_completes_commands_options_and_pages(typed: str, offered: str, capsys) -> None:
+    assert main(["completion", "bash"]) == 0
+    words = ["bash", "-c", COMPLETE, "bash", *typed.split()]
+    script = capsys.readouterr().out
+    done = subprocess.run(words, input=script, capture_output=True, text=True, timeout=GIVE_UP, check=True)
+    assert done.stdout.strip() == offered
+
+
+def test_zsh_gets_a_script_of_its_own(capsys) -> None:
+    assert main(["completion", "zsh"]) == 0
+    script = capsys.readouterr().out
+    assert script.startswith("#compdef etcdtui") and "--second-node" in script

@@ -1,0 +1,104 @@
+"""``--log-file``: private, bounded, without repetitions and secrets."""
+
+from __future__ import annotations
+
+import logging
+import threading
+from pathlib import Path
+
+import pytest
+
+from etcdtui.cli import log_file
+from etcdtui.cli.log_file import write_log
+from etcdtui.cli.main import COMMANDS, _parser, main
+
+log = logging.getLogger("etcdtui.tested")
+
+
+def test_every_command_takes_the_option_before_or_after_its_name(tmp_path: Path) -> None:
+    parser = _parser()
+    assert all("--log-file" in parser.commands[name]._option_string_actions for name in COMMANDS)
+    for words in (["--log-file", "x"], ["--log-file", "x", "status"], ["status", "--log-file", "x"]):
+        assert parser.parse_args(words).log_file == Path("x")
+    assert main(["lab", "do", str(tmp_path), "nothing", "--log-file", str(tmp_path / "log")]) == 64
+    assert "exit code 64" in (tmp_path / "log").read_text()
+
+
+def test_the_variable_names_a_file_that_becomes_private_and_is_appended_to(tmp_path, monkeypatch) -> None:
+    (file := tmp_path / "log").write_text("earlier\n")
+    file.chmod(0o644)
+    monkeypatch.setenv("ETCDTUI_LOG_FILE", str(file))
+    assert main(["help"]) == 0
+    assert file.stat().st_mode & 0o777 == 0o600
+    assert file.read_text().startswith("earlier\n") and "exit code 0" in file.read_text()
+
+
+@pytest.mark.parametrize("name", ["no/folder", "."])
+def test_an_unwritable_path_is_refused_before_the_command(name, tmp_path, capsys) -> None:
+    assert main(["help", "--log-file", str(tmp_path / name)]) == 64
+    told = capsys.readouterr()
+    assert not told.out and "--log-file" in told.err and "Traceback" not in told.err
+
+
+def test_a_log_that_fails_later_is_told_once_at_the_end(tmp_path, monkeypatch, capsys) -> None:
+    monkeypatch.setattr(log_file, "LIMIT", 200)
+    (folder := tmp_path / "logs").mkdir()
+    with write_log(folder / "log", []):
+        folder.rename(tmp_path / "moved")
+        for number in range(20):
+            log.info("line-%d", number)
+    assert len(capsys.readouterr().err.splitlines()) == 1
+
+
+def test_two_private_files_bound_the_size(tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr(log_file, "LIMIT", 2000)
+    with write_log(tmp_path / "log", []):
+        for number in range(500):
+            log.info("line-%d", number)
+    files = sorted(tmp_path.iterdir())
+    assert [(f.stat().st_size <= 2000, f.stat().st_mode & 0o777) for f in files] == [(True, 0o600)] * 2
+    assert "line-499" in files[0].read_text()
+
+
+def test_repetitions_are_dropped_and_changes_are_not(tmp_path) -> None:
+    with write_log(tmp_path / "log", []):
+        for state in ("up", "down", "up"):
+            for took in range(100):
+                for host in ("10.0.0.1", "10.0.0.2"):
+                    log.info("%s is %s after %.2f s", host, state, took / 7, extra={"about": host})
+    lines = (tmp_path / "log").read_text().splitlines()[1:]
+    assert [line.split()[-4] for line in lines] == ["up", "up", "down", "down", "up", "up"]
+
+
+def test_a_thread_leaves_its_traceback_without_what_a_foreign_error_quotes(tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr(threading, "excepthook", lambda ended: None)
+    quoted = "hunter2"
+
+    def parse_answer() -> None:
+        raise ValueError(quoted)
+
+    with write_log(tmp_path / "log", []):
+        (thread := threading.Thread(target=parse_answer)).start()
+        thread.join()
+    written = (tmp_path / "log").read_text()
+    assert "in parse_answer" in written and "ValueError" in written and quoted not in written
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "https://me:{}@proxy.example",
+        "Authorization: Bearer {}",
+        "oc login --token={}",
+        "sha256~{}",
+        "eyJhbGc.{}.c2ln",
+        "AGE-SECRET-KEY-1{}",
+        "?X-Amz-Signature={}&a=b",
+        "-----BEGIN OPENSSH PRIVATE KEY-----\n{}\n-----END OPENSSH PRIVATE KEY-----",
+    ],
+)
+def test_a_secret_in_a_message_or_an_error_is_hidden(text: str, tmp_path) -> None:
+    with write_log(tmp_path / "log", []):
+        log.info("%s", text.format("hunter2"), exc_info=OSError(text.format("hunter2")))
+    written = (tmp_path / "log").read_text()
+    assert "OSError" in written and "hunter2" not in written
