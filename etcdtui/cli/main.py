@@ -37,6 +37,7 @@ UNREAD = 141  # the reader closed the pipe, as head does; shells report SIGPIPE 
 COMMANDS: Mapping[str, tuple[str, str]] = {
     "status": ("status", "verdict, members and findings"),
     "diagnose": ("diagnose", "why a member is down or slow, and the culprit"),
+    "doctor": ("doctor", "would it all work at 3 a.m.? Changes nothing"),
     "backup": ("backup.backups", "take and verify a backup, and copy it off the cluster"),
     "backups": ("backup.backups", "the backups in every place"),
     "prune": ("backup.backups", "remove old backups by your rules"),

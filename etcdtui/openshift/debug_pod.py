@@ -12,6 +12,7 @@ from typing import Any
 
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.openshift import etcd_pod
+from etcdtui.openshift.rights import Right, list_exec_rights
 
 NAMESPACES = ("default", "openshift-etcd")
 """Namespaces to create it in, apart from the current one. The second belongs
@@ -24,20 +25,6 @@ LONGEST = 6 * 3600  # maximum lifetime in seconds
 SILENCE = 300  # seconds without a keep-alive after which it ends, unless a job is running on the host
 ALIVE = "/tmp/etcdtui-alive"
 ON_HOST = ("chroot", "/host")  # prefix of commands that run on the host itself
-REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
-_RIGHTS = (
-    {"verb": "create", "resource": "pods"},
-    {"verb": "delete", "resource": "pods"},
-    # A WebSocket starts with GET, and newer API servers also check the other verb.
-    {"verb": "get", "resource": "pods", "subresource": "exec"},
-    {"verb": "create", "resource": "pods", "subresource": "exec"},
-    {
-        "verb": "use",
-        "group": "security.openshift.io",
-        "resource": "securitycontextconstraints",
-        "name": "privileged",
-    },
-)
 
 # busy FOLDER: whether a job in this folder is running.
 _BUSY = """
@@ -141,22 +128,22 @@ def is_busy(jobs: str) -> tuple[str, ...]:
     return ("sh", "-c", f'{_BUSY}busy "$1"', "etcdtui-busy", f"/host{jobs}")
 
 
+def list_rights(namespace: str) -> tuple[Right, ...]:
+    """What a debug pod in a namespace needs."""
+    return (
+        Right("create", "pods", namespace=namespace),
+        Right("delete", "pods", namespace=namespace),
+        *list_exec_rights(namespace),
+        Right("use", "securitycontextconstraints", "security.openshift.io", namespace, name="privileged"),
+    )
+
+
 def reviews(namespace: str) -> dict[str, dict[str, Any]]:
-    """Access reviews for the creation of a debug pod in a namespace, by permission."""
+    """Access reviews for these rights, by their short names, for example: create pods/exec."""
     return {
-        _right(asked): {
-            "apiVersion": "authorization.k8s.io/v1",
-            "kind": "SelfSubjectAccessReview",
-            "spec": {"resourceAttributes": {**asked, "namespace": namespace}},
-        }
-        for asked in _RIGHTS
+        f"{right.verb} {right.resource}/{right.subresource or right.name}".rstrip("/"): right.review
+        for right in list_rights(namespace)
     }
-
-
-def _right(asked: Mapping[str, str]) -> str:
-    """The permission as in ``oc auth can-i``, for example: create pods/exec."""
-    part = asked.get("subresource") or asked.get("name")
-    return f"{asked['verb']} {asked['resource']}{f'/{part}' if part else ''}"
 
 
 def trouble(pod: Mapping[str, Any]) -> str:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import importlib
+import io
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -23,6 +24,7 @@ from etcdtui.stores.base import Item
 from etcdtui.text import clean
 
 _SECRET = "AGE-SECRET-KEY-"
+HEADER = 64 * 1024  # bytes at the start of an encrypted file that hold its recipients, even hundreds
 _LARGEST_LIST = 1024 * 1024  # maximum size of a file with recipients or identities in bytes
 
 
@@ -111,7 +113,7 @@ def decrypt(
         try:
             pyrage.decrypt_io(reader, writer, identities)
         except (pyrage.DecryptError, OSError) as exc:
-            if "no matching keys" in str(exc).lower():
+            if _is_for_others(exc):
                 raise WrongIdentity(
                     f"{source} is not encrypted to the identity in {identity}.",
                     "Name the file of another identity: age_identity in clusters.toml, or --identity FILE.",
@@ -134,6 +136,33 @@ def decrypt(
 def identities_in(path: Path) -> int:
     """Number of identities in the file, to check it before a long task. Raises ConfigError."""
     return len(_identities(_pyrage("The backup is encrypted with age"), path))
+
+
+def encrypt_sample(recipients: Recipients) -> bytes:
+    """An empty file, encrypted as backups are."""
+    return bytes(_pyrage("Backups are encrypted with age").encrypt(b"", list(recipients.keys)))
+
+
+def can_open(identity: Path, head: bytes) -> bool:
+    """Whether the file that begins with ``head`` (``HEADER`` bytes, or all) is encrypted to ``identity``.
+
+    Raises ConfigError for an unreadable identity, CannotDecrypt for a damaged header.
+    """
+    pyrage = _pyrage("Backups are encrypted with age")
+    identities = _identities(pyrage, identity)
+    try:
+        pyrage.decrypt_io(io.BytesIO(head), io.BytesIO(), identities)
+    except pyrage.DecryptError as exc:
+        if _is_for_others(exc):
+            return False
+        raise CannotDecrypt(f"An encrypted file is damaged: {clean(str(exc), 160)}.") from exc
+    except OSError:
+        pass  # the header was opened; the content after it is cut
+    return True
+
+
+def _is_for_others(error: Exception) -> bool:
+    return "no matching keys" in str(error).lower()
 
 
 @contextlib.contextmanager

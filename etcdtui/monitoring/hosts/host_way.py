@@ -73,6 +73,11 @@ class HostWay:
         return Reach.DEBUG_POD if self._opened and self._in_use is Reach.API else self._in_use
 
     @property
+    def ssh(self) -> Runner | None:
+        """SSH alone, whichever transport is in use."""
+        return self._ssh
+
+    @property
     def awaits_ssh(self) -> bool:
         """Whether SSH may take over from the API soon: its attempt has not failed so far."""
         tried = self._tries.get(Reach.SSH)

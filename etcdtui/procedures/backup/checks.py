@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from etcdtui.etcd.stderr_causes import last_words
 from etcdtui.model.backups.host_files import BackupSet
 from etcdtui.model.cluster.quorum import CheckResult
@@ -13,6 +15,7 @@ from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, StepContext, pass_with
 from etcdtui.procedures.states import GateKind
 from etcdtui.refusals import Refusal
+from etcdtui.remote.runner import Runner
 from etcdtui.text import age, listed, size
 
 ROOT = 15.0  # seconds for checking root access
@@ -38,8 +41,12 @@ def still_right(world: StepContext, decided: BackupDecision) -> CheckResult:
 
 @precheck(Refusal.NO_ACCESS)
 def root(world: StepContext, decided: BackupDecision) -> CheckResult:
-    host, script = decided.host, decided.script
-    done = world.runner(host).run((*decided.layout.sudo, "test", "-x", script), timeout=ROOT)
+    return check_script(world.runner(decided.host), decided.layout.sudo, decided.host, decided.script)
+
+
+def check_script(runner: Runner, sudo: Sequence[str], host: str, script: str) -> CheckResult:
+    """Whether ``script`` can be run as root."""
+    done = runner.run((*sudo, "test", "-x", script), timeout=ROOT)
     stderr = last_words(done.err())
     if done.ok:
         return CheckResult(True, f"{script} can be run as root on {host}.")

@@ -211,7 +211,7 @@ def assess(view: ClusterView, host: HostView, layout: Layout, need: int) -> Cand
         )
     if facts.whole and not facts.backup_script:
         return Unfit(f"{layout.at(layout.backup_script)} is not on {host.name}", Lack.SCRIPT)
-    disk = _room(facts, host, layout, need)
+    disk = find_room(facts, host, layout, need)
     if isinstance(disk, Unfit):
         return disk
     return Candidate(host, row, disk, _unsettled(view, row, offset or 0.0), facts.arbiter)
@@ -280,7 +280,7 @@ def _median(candidate: Candidate) -> float | None:
     return endpoint.linearizable.percentile(0.5) if endpoint else None
 
 
-def _room(facts: HostFacts, host: HostView, layout: Layout, need: int) -> DiskSpace | Unfit:
+def find_room(facts: HostFacts, host: HostView, layout: Layout, need: int) -> DiskSpace | Unfit:
     """The disk with enough space for a backup, or the reason why there is none."""
     # etcd's own pod shows only the data disk, which usually holds the backups, too.
     folder, disk = layout.at(layout.backups), facts.backup_disk if facts.whole else facts.data_disk

@@ -12,6 +12,7 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.model.advice.surviving_data import Survivor
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.openshift.host.host_output import script_failed
+from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.restore_scripts import (
     HostReport,
     parse_report,
@@ -28,6 +29,7 @@ from etcdtui.procedures.restore.survey_data import (
     unheard,
     why_unread,
 )
+from etcdtui.remote.runner import Runner
 
 PATIENCE = 30.0  # seconds for all hosts together
 ASK = 20.0  # seconds for one
@@ -81,10 +83,12 @@ def look(world: ClusterAccess, hear: Hear = unheard) -> Survey:
 
 def report(world: ClusterAccess, host: HostView) -> HostReport:
     """The report of one host. Raises the Runner's errors, and as ``parse_report``."""
-    layout = world.layout_of(host.name)
-    view = world.view()
+    return ask_report(world.runner(host.name), world.layout_of(host.name), world.view(), host)
+
+
+def ask_report(runner: Runner, layout: Layout, view: ClusterView, host: HostView) -> HostReport:
     node, address = node_of(view, host), address_of(view, host)
-    done = world.runner(host.name).run(report_script(layout, node, address), timeout=ASK)
+    done = runner.run(report_script(layout, node, address), timeout=ASK)
     if not done.ok:
         raise script_failed(host.name, done.status, done.err())
     return parse_report(done.out())

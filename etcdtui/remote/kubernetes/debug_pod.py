@@ -20,6 +20,7 @@ from etcdtui.errors import (
 from etcdtui.openshift import debug_pod as pods
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.api_objects import NODES, PODS, has_disk_pressure
+from etcdtui.openshift.rights import REVIEWS, is_granted
 from etcdtui.remote.kubernetes.exec import Container
 from etcdtui.remote.kubernetes.own_pods import SHORT, busy, left_over, ours, owner
 from etcdtui.remote.kubernetes.pod_runner import PodRunner
@@ -43,11 +44,7 @@ _LEFT: set[str] = set()
 def lacking(api: Api, namespace: str) -> list[str]:
     """The permissions for a debug pod in ``namespace`` that this login lacks, as ``create pods/exec``."""
     asked = pods.reviews(namespace).items()
-    return [
-        right
-        for right, body in asked
-        if (api.review(pods.REVIEWS, body).get("status") or {}).get("allowed") is not True
-    ]
+    return [right for right, body in asked if not is_granted(api.review(REVIEWS, body))]
 
 
 class DebugPod:

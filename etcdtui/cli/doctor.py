@@ -1,0 +1,107 @@
+"""``etcdtui doctor``: would the procedures work if they were needed now?"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import shlex
+import sys
+from collections import Counter
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+from typing import Any
+
+from etcdtui.cli.cluster import cluster_config, cluster_of
+from etcdtui.cli.options import UNKNOWN, Commands, Shared
+from etcdtui.procedures.doctor.results import Result, State, choose_exit_code
+from etcdtui.terminal_output import Ticker, fitted
+from etcdtui.text import clean, listed
+
+DETAILS = 3  # lines of details that a result shows
+_SIGNS = {State.OK: "✓", State.FAILED: "✗", State.UNCHECKED: "?", State.UNCONFIGURED: "–"}
+_WORDS = {
+    State.FAILED: "failed",
+    State.UNCHECKED: "not checked",
+    State.UNCONFIGURED: "not set up",
+    State.OK: "ok",
+}
+_INDENT = " " * 12
+
+
+def register(commands: Commands, shared: Shared) -> None:
+    """``etcdtui doctor``."""
+    command = commands.add_parser(
+        "doctor",
+        parents=[shared.where, shared.json],
+        description="Checks logins, rights, hosts, stores, keys and backups. Changes nothing.",
+        codes="0 nothing is broken, 1 something is, 3 a check got no answer",
+    )
+    command.set_defaults(run=_run, could_not=UNKNOWN)
+
+
+def _run(options: argparse.Namespace) -> int:
+    from etcdtui.config.user import state_directory
+    from etcdtui.procedures.doctor.checkup import check_all
+
+    config = cluster_config(options)
+    cluster = cluster_of(replace(config, read_only=True))  # else it would delete debug pods that were left
+    ticker = Ticker(sys.stderr)
+    ticker.over(f"Checking {clean(config.name, 60)}…")
+    cluster.start()
+    try:
+        found = check_all(cluster, config, state_directory())
+        view = cluster.view()
+    finally:
+        cluster.close()
+        ticker.wipe()
+    results = [_aim_commands(result, options) for result in found]
+    code = choose_exit_code(results)
+    if options.json:
+        checks = [_as_json(result) for result in results]
+        told = {"schema": 1, "cluster": config.name, "at": view.now, "exit_code": code, "checks": checks}
+        print(json.dumps(told, indent=2))
+    else:
+        for line in format_results(config.name, results, {host.name for host in view.hosts}):
+            print(line)
+    return code
+
+
+def _aim_commands(result: Result, options: argparse.Namespace) -> Result:
+    """A cure must reach the cluster that was checked, not the default one."""
+    given = vars(options)
+    names = (name for name in ("config", "cluster", "ssh", "kubeconfig", "context") if name in given)
+    where = tuple(word for name in names for word in (f"--{name}", str(given[name])))
+    aimed = (c + where if c[0] == "etcdtui" and c[1:2] != ("help",) else c for c in result.commands)
+    return replace(result, commands=tuple(aimed))
+
+
+def format_results(cluster: str, results: Sequence[Result], hosts: Collection[str]) -> Iterator[str]:
+    for result in results:
+        everywhere = len(hosts) > 1 and set(result.subjects) == set(hosts)
+        subject = f"All {len(hosts)} hosts" if everywhere else listed(result.subjects)
+        sentence = clean(f"{subject}: {result.sentence}" if subject else result.sentence)
+        head = f"{_SIGNS[result.state]} {result.topic:<10}"
+        yield head + fitted(_INDENT + sentence).removeprefix(_INDENT)
+        more = len(result.details) - DETAILS
+        notes = [*result.details[:DETAILS], f"and {more} more: see --json" if more > 0 else ""]
+        yield from (fitted(_INDENT + clean(note)) for note in (*notes, result.cure) if note)
+        yield from (f"{_INDENT}  {clean(shlex.join(command), 4000)}" for command in result.commands)
+        if result.blocked:
+            yield fitted(f"{_INDENT}So not checked: {', '.join(result.blocked)}.")
+    counts = Counter(result.state for result in results)
+    totals = ", ".join(f"{counts[state]} {word}" for state, word in _WORDS.items() if counts[state])
+    yield f"\n{clean(cluster)}: {totals}."
+
+
+def _as_json(result: Result) -> dict[str, Any]:
+    return {
+        "check": result.topic,
+        "state": result.state,
+        "code": result.code,
+        "subjects": result.subjects,
+        "blocked": result.blocked,
+        "sentence": result.sentence,
+        "details": result.details,
+        "cure": result.cure or None,
+        "commands": [shlex.join(command) for command in result.commands],
+    }

@@ -1,0 +1,95 @@
+"""The rights in the API that each procedure needs, and how the server is asked for one. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass
+from typing import Any
+
+from etcdtui.openshift import etcd_pod, machines, operators, ovn
+
+REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
+
+
+@dataclass(frozen=True, slots=True)
+class Right:
+    """The attributes of a request, as an access review names them."""
+
+    verb: str
+    resource: str
+    group: str = ""
+    namespace: str = ""
+    subresource: str = ""
+    name: str = ""
+
+    def __str__(self) -> str:
+        """As the words after ``oc auth can-i``."""
+        words = f"{self.verb} {self.resource}{f'/{self.name}' if self.name else ''}"
+        part = f" --subresource={self.subresource}" if self.subresource else ""
+        return f"{words}{part}{f' -n {self.namespace}' if self.namespace else ''}"
+
+    @property
+    def review(self) -> dict[str, Any]:
+        attributes = {key: value for key, value in asdict(self).items() if value}
+        return {
+            "apiVersion": "authorization.k8s.io/v1",
+            "kind": "SelfSubjectAccessReview",
+            "spec": {"resourceAttributes": attributes},
+        }
+
+
+def is_granted(answer: Mapping[str, Any]) -> bool:
+    """Whether the server's answer to a review allows the request."""
+    return (answer.get("status") or {}).get("allowed") is True
+
+
+def _expand(verbs: str, resource: str, group: str = "", **more: str) -> tuple[Right, ...]:
+    return tuple(Right(verb, resource, group, **more) for verb in verbs.split())
+
+
+def _redeploy(operand: str) -> tuple[Right, ...]:
+    return _expand("get patch", f"{operand}s", "operator.openshift.io", name="cluster")
+
+
+def _on_machines(verbs: str) -> tuple[Right, ...]:
+    return _expand(verbs, "machines", "machine.openshift.io", namespace=machines.NAMESPACE)
+
+
+def list_exec_rights(namespace: str) -> tuple[Right, ...]:
+    """A WebSocket starts with GET, and newer API servers also check the other verb."""
+    return _expand("get create", "pods", namespace=namespace, subresource="exec")
+
+
+_CONFIG, _CERTIFICATES = "config.openshift.io", "certificates.k8s.io"
+_NEW_CERTIFICATES = (*_redeploy("etcd"), *_expand("get delete", "secrets", namespace=etcd_pod.NAMESPACE))
+_APPROVAL = (
+    *_expand("get list", "certificatesigningrequests", _CERTIFICATES),
+    Right("update", "certificatesigningrequests", _CERTIFICATES, subresource="approval"),
+    Right("approve", "signers", _CERTIFICATES, name="kubernetes.io/kube-apiserver-client-kubelet"),
+    Right("approve", "signers", _CERTIFICATES, name="kubernetes.io/kubelet-serving"),
+)
+
+TO_LOOK: Mapping[str, tuple[Right, ...]] = {
+    "status": (
+        Right("get", "etcds", "operator.openshift.io", name="cluster"),
+        Right("list", "nodes"),
+        Right("list", "pods", namespace=etcd_pod.NAMESPACE),
+        Right("get", "clusterversions", _CONFIG, name="version"),
+        Right("list", "clusteroperators", _CONFIG),
+        Right("list", "machineconfigpools", "machineconfiguration.openshift.io"),
+        *_on_machines("list"),
+    ),
+}
+TO_CHANGE: Mapping[str, tuple[Right, ...]] = {
+    "fix": _NEW_CERTIFICATES,
+    "replace": (*_NEW_CERTIFICATES, *_on_machines("get create delete"), *_APPROVAL),
+    "restore": (
+        *(right for operand in operators.OPERATORS for right in _redeploy(operand)),
+        *_APPROVAL,
+        Right("get", "networks", _CONFIG, name="cluster"),
+        *_expand("list delete", "pods", namespace=ovn.NAMESPACE),
+        Right("watch", "configmaps", namespace=etcd_pod.NAMESPACE),
+    ),
+    "recover": _expand("get create", "*", "*"),  # a backup may hold any kind
+}
+"""By procedure, besides those to look."""

@@ -1,0 +1,81 @@
+"""The login to the API, and its rights as the server reports them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING
+
+from etcdtui.config.clusters import ClusterConfig
+from etcdtui.errors import AuthFailed, ConfigError, EtcdTuiError, Forbidden
+from etcdtui.openshift import debug_pod, etcd_pod
+from etcdtui.openshift.rights import REVIEWS, TO_CHANGE, TO_LOOK, Right, is_granted, list_exec_rights
+from etcdtui.procedures.doctor.results import Code, Result, Topic
+from etcdtui.text import counted
+
+if TYPE_CHECKING:
+    from etcdtui.remote.kubernetes.api import Api
+
+_LOGIN = (("oc", "login"),)
+
+
+def check_api(config: ClusterConfig, log_in: Callable[[], Api]) -> list[Result]:
+    if config.kubeconfig is None:
+        sentence = "No kubeconfig: replace, recover and restore use the API."
+        return [
+            Result(Topic.API, Code.NOT_CONFIGURED, sentence, "Name one in clusters.toml, or --kubeconfig.")
+        ]
+    answers: dict[Right, bool] = {}
+
+    def may(right: Right) -> bool:
+        if right not in answers:
+            answers[right] = is_granted(api.review(REVIEWS, right.review))
+        return answers[right]
+
+    try:
+        api = log_in()
+        rights = judge_rights(config, api.namespace, may)
+    except EtcdTuiError as error:
+        return [_explain(error)]
+    return [Result(Topic.API, Code.OK, f"Logged in to {api.server}."), *rights]
+
+
+def judge_rights(config: ClusterConfig, namespace: str, may: Callable[[Right], bool]) -> list[Result]:
+    """``namespace``: the current one of the login."""
+    needs: dict[str, Sequence[Right]] = {**TO_LOOK, **({} if config.read_only else TO_CHANGE)}
+    if config.reach != "ssh":
+        needs["status without SSH"] = list_exec_rights(etcd_pod.NAMESPACE)
+        if not config.read_only:  # one namespace that takes a debug pod is enough
+            choices = [debug_pod.list_rights(each) for each in debug_pod.namespaces(namespace)]
+            needs["backup without SSH"] = next((c for c in choices if all(map(may, c))), choices[0])
+    results = [_sum_up({name: [r for r in rights if not may(r)] for name, rights in needs.items()})]
+    if config.read_only:
+        results.append(
+            Result(Topic.RIGHTS, Code.NOT_CONFIGURED, "Read-only: no procedure changes it from here.")
+        )
+    return results
+
+
+def _sum_up(lacking: Mapping[str, Sequence[Right]]) -> Result:
+    missing = tuple(dict.fromkeys(str(right) for rights in lacking.values() for right in rights))
+    if not missing:
+        return Result(Topic.RIGHTS, Code.OK, "The login has every right that is needed.")
+    return Result(
+        Topic.RIGHTS,
+        Code.RIGHT_MISSING,
+        f"The login lacks {counted(len(missing), 'right')}:",
+        "Ask an administrator for that, or log in as one:",
+        _LOGIN,
+        missing,
+        tuple(name for name, rights in lacking.items() if rights),
+    )
+
+
+def _explain(error: EtcdTuiError) -> Result:
+    if isinstance(error, AuthFailed | Forbidden):  # only the anonymous user may not ask for their rights
+        code, sentence = Code.LOGIN_REFUSED, "The API does not accept the login."
+    elif isinstance(error, ConfigError):
+        code, sentence = Code.BAD_CONFIGURATION, "The kubeconfig cannot be used."
+    else:
+        code, sentence = Code.UNREACHABLE, "The API cannot be asked."
+    cure, commands = ("Log in again:", _LOGIN) if code is Code.LOGIN_REFUSED else (error.hint, ())
+    return Result(Topic.API, code, sentence, cure, commands, (error.message,), blocked=(Topic.RIGHTS,))

@@ -1,0 +1,63 @@
+"""The last verified and the last rehearsed backup. Pure."""
+
+from __future__ import annotations
+
+from etcdtui.model.backups.locations import HERE, Backup
+from etcdtui.model.backups.verification import RESTORED
+from etcdtui.model.cluster.backup_inventory import foreign_to, last_proven
+from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.backup_copies import verified
+from etcdtui.model.findings.finding import Finding, Severity
+from etcdtui.procedures.doctor.results import Code, Result, Topic
+from etcdtui.text import age
+
+REHEARSED = 31 * 86400.0  # greatest age of the last rehearsed backup, seconds
+_BACKUP = (("etcdtui", "backup"),)
+
+
+def find_verdict(view: ClusterView) -> Finding | None:
+    """The finding about the last verified backup; None while places are still being listed."""
+    return next(verified(view, judge(view)), None)
+
+
+def judge_backups(view: ClusterView) -> list[Result]:
+    finding, last = find_verdict(view), last_proven(view)
+    blocked = () if last else (Topic.REHEARSAL,)
+    unlisted = not view.hosts or any(not seen.listed for seen in view.places if not seen.place.is_host)
+    if finding is not None and finding.severity is Severity.GOOD:
+        result = Result(Topic.BACKUP, Code.OK, finding.sentence)
+    elif finding is None or unlisted:
+        sentence = "No recent one was seen, but not every place was listed."
+        result = Result(Topic.BACKUP, Code.NO_ANSWER, sentence, blocked=blocked)
+    else:
+        code = Code(finding.code.value)
+        result = Result(Topic.BACKUP, code, finding.sentence, "Take one:", _BACKUP, blocked=blocked)
+    return [result, _judge_rehearsal(view, last)] if last else [result]
+
+
+def _judge_rehearsal(view: ClusterView, last: Backup) -> Result:
+    ours = (backup for backup in view.known_backups if foreign_to(view, backup) is False)
+    tried = next((backup for backup in ours if backup.failed_rehearsal or _was_restored(backup)), None)
+    here = last.copy_in(HERE)
+    fetch = () if here is not None and here.proven else (("etcdtui", "fetch", last.stamp),)
+    rehearse = (*fetch, ("etcdtui", "rehearse", "last"))
+    if tried is None:
+        sentence = "None of the kept backups was rehearsed."
+        return Result(Topic.REHEARSAL, Code.REHEARSAL_MISSING, sentence, "Rehearse one:", rehearse)
+    if failed := tried.failed_rehearsal:
+        sentence = f"Backup {tried.stamp} failed its rehearsal."
+        again = (*_BACKUP, rehearse[-1])
+        cure = "Take another, and rehearse it:"
+        return Result(Topic.REHEARSAL, Code.REHEARSAL_FAILED, sentence, cure, again, (failed.sentence,))
+    old = tried.age(view.now)
+    sentence = f"Last rehearsed backup: {'of unknown age' if old is None else f'{age(old)} old'}."
+    # Where the last backup itself is that old, its own line says so.
+    if tried.stamp != last.stamp and (old is None or old > REHEARSED):
+        return Result(Topic.REHEARSAL, Code.REHEARSAL_OLD, sentence, "Rehearse a newer one:", rehearse)
+    return Result(Topic.REHEARSAL, Code.OK, sentence)
+
+
+def _was_restored(backup: Backup) -> bool:
+    checks = (check for copy in backup.copies if copy.manifest for check in copy.manifest.checks)
+    return any(check.name == RESTORED and check.ok for check in checks)
