@@ -17,34 +17,50 @@ from etcdtui.errors import ConfigError
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
     from etcdtui.monitoring import Cluster
-    from etcdtui.ui.ports import ClusterPort
+    from etcdtui.ui.app import EtcdTui
 
-    Watch = Callable[[Cluster], ClusterPort]
+    MakeApp = Callable[[Cluster], EtcdTui]
 
 
 def run(options: argparse.Namespace) -> int:
-    """``etcdtui`` without a command."""
+    """``etcdtui`` without a command. Each cluster gets an app of its own, so that nothing carries over."""
     config = cluster_config(options)
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         raise ConfigError("The dashboard needs a terminal.", "Without one: etcdtui status, etcdtui journal.")
-    return open_dashboard(config, mouse=not options.no_mouse)
-
-
-def open_dashboard(config: ClusterConfig, *, mouse: bool, watch: Watch | None = None) -> int:
-    """Returns the exit code when the user quits. ``watch`` wraps the cluster, for example to observe it."""
+    from etcdtui.cli.contexts import Contexts
     from etcdtui.config.user import state_directory
     from etcdtui.procedures.service import Operations
     from etcdtui.ui.app import EtcdTui
 
-    cluster = cluster_of(config)
+    def make_app(cluster: Cluster) -> EtcdTui:
+        return EtcdTui(cluster, Operations(cluster, state_directory()), contexts=contexts)
+
+    contexts, cluster = Contexts(options, config), cluster_of(config)
+    while True:
+        app = _run_app(cluster, make_app, mouse=not options.no_mouse)
+        if app.return_code or app.next_context is None:
+            return _exit_code(app)
+        cluster = contexts.take(app.next_context)
+
+
+def open_dashboard(config: ClusterConfig, make_app: MakeApp, *, mouse: bool) -> int:
+    """One cluster, without a way to others. Returns the exit code when the user quits."""
+    return _exit_code(_run_app(cluster_of(config), make_app, mouse=mouse))
+
+
+def _run_app(cluster: Cluster, make_app: MakeApp, *, mouse: bool) -> EtcdTui:
+    """Returns the app when it has ended, and the cluster is closed."""
     cluster.keep_diagnosing()
     cluster.follow_prometheus()
-    operations = Operations(cluster, state_directory())
-    app = EtcdTui(watch(cluster) if watch else cluster, operations)
+    app = make_app(cluster)
     try:
         app.run(mouse=mouse)
     finally:
         cluster.close()
     if app.failure:
         raise app.failure
+    return app
+
+
+def _exit_code(app: EtcdTui) -> int:
     return BROKEN if app.return_code else 0  # the error was printed

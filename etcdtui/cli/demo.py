@@ -16,6 +16,7 @@ from etcdtui.errors import ConfigError
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
     from etcdtui.lab.demo import Lab
+    from etcdtui.monitoring import Cluster
 
 NODES = 3
 
@@ -66,12 +67,22 @@ def _run(options: argparse.Namespace) -> int:
 def _demo(options: argparse.Namespace) -> int:
     from dataclasses import replace
 
+    from etcdtui.config.user import state_directory
+    from etcdtui.drill.demo import MENU, Demo, find_in_demo
+    from etcdtui.ui.demo import DemoTui
+
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         raise ConfigError("The demo's dashboard needs a terminal.", "Without one: etcdtui lab up DIR.")
-    with running_lab(options, NODES if options.nodes is None else options.nodes) as (_, cluster):
+    with running_lab(options, NODES if options.nodes is None else options.nodes) as (lab, cluster):
         if vars(options).get("read_only"):
             cluster = replace(cluster, read_only=True)
-        return open_dashboard(cluster, mouse=not options.no_mouse)
+        print("taking and verifying a backup")
+        with Demo(lab, cluster, state_directory()) as demo:
+
+            def make_app(opened: Cluster) -> DemoTui:
+                return DemoTui(opened, demo.operate(opened), find_in_demo, MENU, demo.apply)
+
+            return open_dashboard(cluster, make_app, mouse=not options.no_mouse)
 
 
 @contextmanager

@@ -17,9 +17,9 @@ from etcdtui.drill.run import DrillSession
 from etcdtui.errors import ConfigError, EtcdTuiError
 
 if TYPE_CHECKING:
-    from etcdtui.cli.dashboard import Watch
     from etcdtui.config.clusters import ClusterConfig
     from etcdtui.lab.demo import Lab
+    from etcdtui.monitoring import Cluster
 
 
 REACHED, NOT_REACHED = 0, 1
@@ -45,7 +45,7 @@ def drill(
         scene.set(print)
         print("\n".join(words.briefing(chosen, lab.directory)))
         try:
-            _run(scene, lambda watch: open_dashboard(cluster, mouse=not options.no_mouse, watch=watch))
+            _run(scene, cluster, mouse=not options.no_mouse)
             seen = debrief(chosen, scene.facts())
         finally:
             scene.close()
@@ -53,13 +53,20 @@ def drill(
         return REACHED if seen.reached else NOT_REACHED
 
 
-def _run(scene: DrillSession, open_: Callable[[Watch], int]) -> None:
+def _run(scene: DrillSession, config: ClusterConfig, *, mouse: bool) -> None:
+    from etcdtui.drill.demo import find_in_lab
     from etcdtui.drill.observer import ObservedCluster
+    from etcdtui.procedures.service import Operations
+    from etcdtui.ui.app import EtcdTui
+
+    def make_app(cluster: Cluster) -> EtcdTui:
+        operations = Operations(cluster, state_directory())
+        return EtcdTui(ObservedCluster(cluster, scene.noted), operations, find_in_lab)
 
     _ask("Press enter to open etcdtui. ")
     scene.begin()
     while True:
-        open_(lambda cluster: ObservedCluster(cluster, scene.noted))
+        open_dashboard(config, make_app, mouse=mouse)
         print("looking at the lab")
         lacks = scene.state().lacks(scene.drill.nodes)
         if not lacks or not _again(scene, lacks):

@@ -6,17 +6,15 @@ import json
 import threading
 import time
 from collections.abc import Callable
-from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from etcdtui.drill import collect as record
+from etcdtui.drill.backups import open_for_backups
 from etcdtui.drill.definitions import HANDS, Do, Drill
 from etcdtui.drill.facts import Examined, Facts, State
 from etcdtui.errors import CommandFailed, EtcdTuiError, NotAllowed
 from etcdtui.lab.hosts.slow_process import require_strace
-from etcdtui.model.cluster.health import Level, judge
-from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.journal.writer import Journal
 
@@ -27,7 +25,6 @@ if TYPE_CHECKING:
 EVERY = 2.0  # seconds between two checks of the lab
 SETTLING = 15.0  # seconds for the lab to complete what etcdtui reported as done
 READY = 60.0  # seconds for the cluster to become healthy before the damage
-PLACES = 20.0
 Say = Callable[[str], None]
 
 
@@ -50,7 +47,8 @@ class DrillSession:
         self._before = record.members_of(self._when(lambda told: len(record.members_of(told)) > 0))
         if self.drill.backup:
             say("taking last night's backup")
-            _backup(self._config, self._state)
+            with open_for_backups(self._config, self._state) as back_up:
+                back_up()
         for do in self.drill.since:
             self._patiently(do)
         self._patiently(Do("remember-keys"))
@@ -151,37 +149,3 @@ class DrillSession:
                 if time.monotonic() > end:
                     raise
                 time.sleep(0.5)
-
-
-def _backup(config: ClusterConfig, state: Path) -> None:
-    """Take last night's backup, with every question confirmed. Raises CommandFailed."""
-    from etcdtui.monitoring import Cluster
-    from etcdtui.procedures.backup.plan import BackupRequest
-    from etcdtui.procedures.engine.engine import Engine
-    from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
-    from etcdtui.procedures.service import Operations
-    from etcdtui.procedures.states import Choice, Ending
-
-    cluster = Cluster(replace(config, read_only=False), state)
-    cluster.start()
-    try:
-        cluster.wait(_well, READY)
-        cluster.look_at_places(PLACES)
-        made = Operations(cluster, state).plan(BackupRequest(second_node=False))
-
-        def answer(event: Event) -> None:
-            if isinstance(event, StepChanged) and event.choices:
-                choice = Choice.GO if Choice.GO in event.choices else Choice.STOP
-                engine.answer(UserAnswer(choice, step=event.step))
-
-        engine = Engine(made, cluster, Journal(state / "journal"), answer)
-        finished = engine.run()
-        if finished.ending is not Ending.DONE:
-            raise CommandFailed(f"Last night's backup could not be taken: {finished.sentence}")
-    finally:
-        cluster.close()
-
-
-def _well(view: ClusterView) -> bool:
-    health = judge(view)
-    return health.level is Level.HEALTHY and all(host.facts.value is not None for host in view.hosts)

@@ -93,9 +93,9 @@ class Lab:
         self.close()
         raise CommandFailed("The lab did not come up.", last)
 
-    def do(self, action: str, node: str | None = None) -> str:
+    def do(self, action: str, node: str | None = None, *, timeout: float = 60) -> str:
         """Run an action in the lab. Raises EtcdTuiError."""
-        return control.send(self.directory, action, node)
+        return control.send(self.directory, action, node, timeout=timeout)
 
     def close(self) -> None:
         """Stop the lab and remove its files; returns when it is done. Safe to call twice."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import cast
+from typing import ClassVar, cast
 
 from textual.command import Hit, Hits, Provider
 
@@ -12,6 +12,7 @@ from etcdtui.errors import ConfigError
 from etcdtui.ui import requests
 from etcdtui.ui.backups.navigation import BackupActions
 from etcdtui.ui.commands import COMMANDS, Command
+from etcdtui.ui.context_actions import ContextActions
 from etcdtui.ui.dialogs.host_key_prompt import HostKeys
 from etcdtui.ui.journal.navigation import JournalActions
 from etcdtui.ui.member_actions import MemberActions
@@ -39,9 +40,10 @@ class CommandProvider(Provider):
                 yield Hit(score, matcher.highlight(one.name.capitalize()), run, help=one.help)
 
 
-class VerbActions(MemberActions, BackupActions, RestoreActions, JournalActions):
+class VerbActions(MemberActions, BackupActions, RestoreActions, JournalActions, ContextActions):
     """Textual runs no action that ``check_action`` refuses, so none asks about read-only mode itself."""
 
+    OWN_KEYS: ClassVar[tuple[tuple[str, str], ...]] = ()  # of a subclass, for the help
     host_keys: HostKeys
     debts: GuardReminders
 
@@ -102,7 +104,8 @@ class VerbActions(MemberActions, BackupActions, RestoreActions, JournalActions):
         if words:
             self._open_page(words)
         elif not isinstance(self.screen, HelpScreen):
-            self.push_screen(HelpScreen(() if self.screen is self.dashboard else keys_of(self.screen)))
+            here = () if self.screen is self.dashboard else keys_of(self.screen)
+            self.push_screen(HelpScreen((*here, *self.OWN_KEYS)))
 
     def _open_page(self, topic: str) -> None:
         from etcdtui.ui.documents.manual import PageScreen

@@ -38,7 +38,7 @@ from etcdtui.ui.messages import (
     TroubleChosen,
     ViewChanged,
 )
-from etcdtui.ui.ports import ClusterPort, FindFindings, ProcedurePort
+from etcdtui.ui.ports import ClusterPort, ContextsPort, FindFindings, ProcedurePort
 from etcdtui.ui.procedure.controller import Control
 from etcdtui.ui.procedure.guard_debt import GuardReminders
 from etcdtui.ui.rendering import styled_text as looks
@@ -75,6 +75,7 @@ class EtcdTui(VerbActions):
         procedures: ProcedurePort[Any],
         findings: FindFindings = _findings,
         *,
+        contexts: ContextsPort | None = None,
         clock: Callable[[], float] = time.monotonic,
         tick: float = 1.0,
         driver_class: type[Driver] | None = None,
@@ -85,6 +86,7 @@ class EtcdTui(VerbActions):
             driver_class=driver_class or driver_for_terminal(), ansi_color=None if colour else True
         )
         self.cluster, self.procedures, self.findings, self.clock = cluster, procedures, findings, clock
+        self.contexts = contexts
         self.register_theme(CALM)
         if not os.environ.get("TEXTUAL_THEME"):
             self.theme = CALM.name
@@ -267,5 +269,6 @@ class EtcdTui(VerbActions):
 
 def _set_aside() -> None:
     """Exclude long-lived objects from garbage collection, whose repeated scans would delay keys."""
+    gc.unfreeze()  # those of a former cluster
     gc.collect()
     gc.freeze()

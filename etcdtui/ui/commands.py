@@ -109,6 +109,7 @@ COMMANDS = (
         "export", "export", "Write the incident as Markdown, with its timeline", "E", aliases=("incident",),
     ),
     Command("log", "log", "Commands that ran on the hosts", "at", aliases=("audit",)),
+    Command("ctx", "context", "List the clusters, or switch to one", aliases=("contexts",), takes="prod"),
     Command("trust", "trust", "Decide about unknown SSH host keys"),
     Command("pause", "pause", "Pause the screen; data is still collected", "p"),
     Command("refresh", "refresh_now", "Refresh everything now", "r", aliases=("r",)),

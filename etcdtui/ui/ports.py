@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from etcdtui.errors import HostKeyUnknown
@@ -30,6 +31,27 @@ if TYPE_CHECKING:
     from etcdtui.procedures.restore.survey_data import Hear
 
 FindFindings = Callable[[ClusterView, ClusterHealth], tuple[Finding, ...]]
+
+
+@dataclass(frozen=True, slots=True)
+class MenuEntry:
+    """A thing to choose by its name, with a few words on it."""
+
+    name: str
+    words: str
+    current: bool = False
+
+
+class ContextsPort(Protocol):
+    """The clusters to switch between. Both calls may block."""
+
+    current: str
+
+    def list_entries(self) -> tuple[Sequence[MenuEntry], Sequence[str]]:
+        """The clusters, and what kept a file from being read."""
+
+    def prepare(self, name: str) -> None:
+        """Raises EtcdTuiError if this cluster cannot be opened."""
 
 
 class ClusterPort(Protocol):

@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import json
 import sys
 from pathlib import Path
 
 import pytest
 
+from etcdtui.config import clusters
+from etcdtui.drill.demo import Demo
+from etcdtui.lab.demo import Lab
+from etcdtui.procedures.journal.writer import Journal
 from tests.bench.program import environment
 from tests.bench.terminal import Program
-from tests.waiting import GIVE_UP
+from tests.waiting import GIVE_UP, until
 
 pytestmark = pytest.mark.live
 
@@ -34,3 +39,22 @@ def test_a_drill_from_its_story_to_its_debrief(tmp_path: Path) -> None:
         assert program.process.returncode == 0, program.text()[-2000:]
     left = [path.name for path in tmp_path.iterdir() if path.name.startswith("etcdtui-")]
     assert not left, "the folder of the lab is gone"
+
+
+def test_demo_has_a_backup_at_once_and_its_menu_breaks_and_heals(tmp_path: Path) -> None:
+    with Lab(keys=100) as lab:
+        config = clusters.load(lab.config).cluster(None)
+
+        def list_unhealthy() -> list[str]:
+            nodes = json.loads(lab.do("status"))["nodes"]
+            return [name for name, node in nodes.items() if node["etcd"] != "healthy"]
+
+        with Demo(lab, config, tmp_path) as demo:
+            assert list((lab.directory / "outside").rglob("snapshot_*"))
+            demo.end_backups()
+            assert not any(run.unfinished for run in Journal(tmp_path / "journal").runs(config.name))
+            until(lambda: not list_unhealthy())
+            demo.apply("Damage a member's data")
+            until(list_unhealthy)
+            demo.apply("Heal everything")
+            until(lambda: not list_unhealthy())

@@ -20,6 +20,7 @@ from etcdtui.lab.operators import machine_set as machineset
 from etcdtui.lab.supervisor import Supervisor
 
 _PAGE = 4096
+_DAMAGE = b"\xde\xad\xbe\xef"
 _CONNECTED = 20.0  # seconds; etcd adds no member until the existing ones have been connected for some seconds
 _CLOCK = 90  # seconds added by clock-off
 # Pods that cluster-restore.sh starts again, and the variant of late 4.x
@@ -185,13 +186,20 @@ def damage_data(lab: Supervisor, host: Host) -> str:
     if not database.is_file():
         raise NotAllowed(f"{host.node.name} has no etcd data to damage.")
     host.kubelet.hold(True)
-    if not kept.exists():
+    if not is_damaged(host):  # a copy from before a replacement is another member's
         shutil.copy2(database, kept)
     with database.open("r+b") as file:
         # Both meta pages, because one would be enough to open the database.
-        file.write(b"\xde\xad\xbe\xef" * (2 * _PAGE // 4))
+        file.write(_DAMAGE * (2 * _PAGE // len(_DAMAGE)))
     host.kubelet.hold(False)
     return f"The data of etcd on {host.node.name} is damaged."
+
+
+def is_damaged(host: Host) -> bool:
+    """Whether its database is the one that damage-data left."""
+    with contextlib.suppress(FileNotFoundError), host.node.at(places.DATABASE).open("rb") as file:
+        return file.read(len(_DAMAGE)) == _DAMAGE
+    return False
 
 
 @action("repair-data", On.RUNNING)

@@ -209,11 +209,10 @@ def test_a_screen_that_broke_is_told_by_the_exit_code(
     (tmp_path / "clusters.toml").write_text(CONFIG.format(folder=tmp_path / "backups"))
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     screen = type("Screen", (), {"run": lambda self, mouse: None, "return_code": 1, "failure": None})
-    monkeypatch.setattr("etcdtui.ui.app.EtcdTui", lambda *parts: screen())
     cluster = config.load(tmp_path / "clusters.toml").cluster(None)
-    assert open_dashboard(cluster, mouse=False) == 70
+    assert open_dashboard(cluster, lambda *parts: screen(), mouse=False) == 70
     screen.return_code = 0  # type: ignore[attr-defined]
-    assert open_dashboard(cluster, mouse=False) == 0
+    assert open_dashboard(cluster, lambda *parts: screen(), mouse=False) == 0
 
 
 @pytest.mark.parametrize("buffered", ["", "1"])

@@ -1,0 +1,60 @@
+"""`:ctx`: lists the clusters, and ends the app for another one. Its caller opens that in a new app."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+from etcdtui.errors import NotAllowed
+from etcdtui.refusals import Refusal
+from etcdtui.ui.background import in_background
+from etcdtui.ui.base import BaseApp
+from etcdtui.ui.ports import ContextsPort, MenuEntry
+
+
+class ContextActions(BaseApp):
+    """``next_context``: the name of the cluster for which the app has ended."""
+
+    contexts: ContextsPort | None
+    next_context: str | None = None
+
+    def action_context(self, name: str | None = "") -> None:
+        """Switch to this cluster; without a name, list all."""
+        contexts = self.contexts
+        if name is None or self._refuse_switch():
+            return
+        if contexts is None:
+            self.notify("The demo has one cluster. For yours: q, then etcdtui.", markup=False)
+        elif not name:
+            in_background(self, contexts.list_entries, self._show_contexts, self.tell, name="contexts")
+        elif name == contexts.current:
+            self.notify(f"{self.cluster.name} is open already.", markup=False)
+        else:
+            prepare = partial(contexts.prepare, name)
+            in_background(self, prepare, lambda _: self._leave_for(name), self.tell, name="context")
+
+    def _show_contexts(self, found: tuple[Sequence[MenuEntry], Sequence[str]]) -> None:
+        from etcdtui.ui.dialogs.menu import MenuScreen
+
+        if not self.busy:
+            self.push_screen(MenuScreen("Switch cluster", ("NAME", "FROM"), *found), self.action_context)
+
+    def _leave_for(self, name: str) -> None:
+        if not self._refuse_switch():  # a procedure may have started meanwhile
+            self.next_context = name
+            self.exit()
+
+    def _refuse_switch(self) -> bool:
+        """Say so if a procedure runs."""
+        run = self.control.run
+        if run is None or not run.running:
+            return False
+        key = "m" if self.cluster.read_only else "b"
+        self.tell(
+            NotAllowed(
+                f"Cannot switch clusters: “{run.procedure.title}” is running on {self.cluster.name}.",
+                f"Wait for its end, or stop it: {key} on the dashboard shows it.",
+                code=Refusal.BUSY,
+            )
+        )
+        return True

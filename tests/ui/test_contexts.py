@@ -1,0 +1,49 @@
+"""`:ctx` ends the app only for a cluster that can be opened, and never during a procedure."""
+
+from __future__ import annotations
+
+import fakes
+from driving import driven
+
+from etcdtui.errors import ConfigError
+from etcdtui.ui.ports import MenuEntry
+
+
+class FakeContexts:
+    current = "prod"
+
+    def list_entries(self) -> tuple[list[MenuEntry], list[str]]:
+        return [MenuEntry("test", "[b]file"), MenuEntry("prod", "file", current=True)], ["It is broken."]
+
+    def prepare(self, name: str) -> None:
+        if name != "test":
+            raise ConfigError("There is no such cluster.")
+
+
+async def test_list_begins_on_the_open_cluster_and_enter_switches() -> None:
+    async with driven() as it:
+        it.app.contexts = FakeContexts()
+        await it.press("colon", *"ctx", "enter")
+        await it.until(lambda: "▸ ● prod" in it.text and "[b]file" in it.text and "It is broken." in it.text)
+        await it.press("k", "enter")
+        await it.until(lambda: it.app.next_context == "test")
+
+
+async def test_cluster_that_cannot_be_opened_leaves_the_user_here() -> None:
+    async with driven() as it:
+        it.app.contexts = FakeContexts()
+        await it.press("colon", *"ctx other", "enter")
+        await it.until(lambda: it.screen_name == "Notice")
+        assert it.app.next_context is None and it.app.return_code is None
+
+
+async def test_switch_is_refused_while_a_procedure_runs() -> None:
+    async with driven() as it:
+        it.app.contexts = FakeContexts()
+        await it.press("b")
+        await it.until(lambda: it.screen_name == "ProcedureScreen")
+        await it.press("enter")
+        await it.emit(fakes.at_work())
+        await it.press("escape", "colon", *"ctx test", "enter")
+        await it.until(lambda: it.screen_name == "Notice")
+        assert "Cannot switch" in it.text and it.app.next_context is None

@@ -1,0 +1,106 @@
+"""Which clusters `:ctx` offers, and what of the command line holds for them."""
+
+from __future__ import annotations
+
+import argparse
+from pathlib import Path
+
+import pytest
+import yaml
+
+from etcdtui.cli.cluster import cluster_config
+from etcdtui.cli.contexts import Contexts
+from etcdtui.config.clusters import ClusterConfig
+from etcdtui.errors import ConfigError
+
+SERVERS = {"one": "https://api.one.invalid:6443", "two": "https://api.two.invalid:6443"}
+
+
+def write_kubeconfig(path: Path, servers: dict[str, str], current: str = "one") -> None:
+    contexts = [{"name": name, "context": {"cluster": name}} for name in servers]
+    clusters = [{"name": name, "cluster": {"server": server}} for name, server in servers.items()]
+    path.write_text(yaml.safe_dump({"current-context": current, "contexts": contexts, "clusters": clusters}))
+
+
+@pytest.fixture(autouse=True)
+def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    for variable in ("XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_DATA_HOME"):
+        monkeypatch.setenv(variable, str(tmp_path))
+    monkeypatch.setenv("KUBECONFIG", str(tmp_path / "kubeconfig"))
+    write_kubeconfig(tmp_path / "kubeconfig", SERVERS)
+    (tmp_path / "etcdtui").mkdir()
+    return tmp_path
+
+
+def configure(home: Path, text: str) -> None:
+    (home / "etcdtui" / "clusters.toml").write_text(text)
+
+
+def start(**given: object) -> Contexts:
+    options = argparse.Namespace(**given)
+    return Contexts(options, cluster_config(options))
+
+
+def switch(contexts: Contexts, name: str) -> ClusterConfig:
+    contexts.prepare(name)
+    return contexts.take(name).config
+
+
+def list_names(contexts: Contexts) -> list[str]:
+    return [f"{entry.name}{'*' * entry.current}" for entry in contexts.list_entries()[0]]
+
+
+def test_list_has_clusters_then_contexts_and_no_name_twice(home: Path) -> None:
+    configure(home, '[clusters.prod]\nhosts = ["a.invalid"]\n[clusters.two]\nhosts = ["b.invalid"]\n')
+    contexts = start()
+    assert list_names(contexts) == ["prod*", "two", "one", "context/two"]
+    assert switch(contexts, "context/two").context == "two"
+    assert list_names(contexts) == ["prod", "two", "one", "context/two*"]
+
+
+def test_flags_that_named_the_first_cluster_hold_only_for_it() -> None:
+    contexts = start(ssh="core@a.invalid", context="one")
+    other = switch(contexts, "two")
+    assert (other.name, other.hosts, other.context, other.read_only) == ("two.invalid", (), "two", False)
+    back = switch(contexts, "a.invalid")
+    assert (back.hosts[0].address, back.context) == ("a.invalid", "one")
+
+
+def test_read_only_of_the_command_line_holds_for_all(home: Path) -> None:
+    configure(home, '[clusters.a]\nhosts = ["a.invalid"]\n[clusters.b]\nhosts = ["b.invalid"]\n')
+    contexts = start(read_only=True)
+    assert all(switch(contexts, name).read_only for name in ("b", "one", "a"))
+
+
+def test_context_of_a_read_only_cluster_is_read_only(home: Path) -> None:
+    configure(home, f'[clusters.prod]\nkubeconfig = "{home}/kubeconfig"\nread_only = true\n')
+    contexts = start()
+    assert switch(contexts, "one").read_only and not switch(contexts, "two").read_only
+
+
+@pytest.mark.parametrize("name", ["tunnel-a", "tunnel-b", "serverless", "on", "unknown"])
+def test_context_that_is_unknown_or_would_share_records_is_refused(home: Path, name: str) -> None:
+    tunnels = {"tunnel-a": "https://t.invalid:1", "tunnel-b": "https://t.invalid:2", "serverless": ""}
+    write_kubeconfig(home / "kubeconfig", SERVERS | tunnels)
+    contexts = start()
+    with pytest.raises(ConfigError):
+        contexts.prepare(name)
+    assert contexts.current == "one.invalid"
+
+
+def test_first_cluster_is_refused_once_the_current_context_is_another(home: Path) -> None:
+    contexts = start()
+    switch(contexts, "two")
+    write_kubeconfig(home / "kubeconfig", SERVERS, current="two")
+    with pytest.raises(ConfigError):
+        contexts.prepare("one.invalid")
+    assert switch(contexts, "one").name == "one.invalid"
+
+
+@pytest.mark.parametrize("text", ["token: [secret", "- secret", "contexts: [secret]", "[" * 5000])
+def test_broken_files_are_told_without_their_text_and_the_rest_is_listed(home: Path, text: str) -> None:
+    configure(home, "[")
+    (home / "kubeconfig").write_text(text)
+    entries, problems = start(ssh="core@a.invalid").list_entries()
+    assert [entry.name for entry in entries] == ["a.invalid"]
+    assert len(problems) == 2 and "secret" not in " ".join(problems).replace(str(home), "")
