@@ -51,6 +51,7 @@ def open_dashboard(config: ClusterConfig, make_app: MakeApp, *, mouse: bool) -> 
 def _run_app(cluster: Cluster, make_app: MakeApp, *, mouse: bool) -> EtcdTui:
     """Returns the app when it has ended, and the cluster is closed."""
     cluster.keep_diagnosing()
+    cluster.look_back(0)  # until the graphs are shown
     cluster.follow_prometheus()
     app = make_app(cluster)
     try:

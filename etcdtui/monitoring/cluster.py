@@ -93,7 +93,7 @@ class Cluster:
         self._prometheus.start()
 
     def look_back(self, seconds: float) -> None:
-        """Choose the span of time that is read from Prometheus; returns at once."""
+        """Choose the span of time that is read from Prometheus, 0 for none; returns at once."""
         self._prometheus.look_back(seconds)
 
     def close(self) -> None:

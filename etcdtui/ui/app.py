@@ -23,6 +23,7 @@ from etcdtui.model.findings.finding import Finding
 from etcdtui.text import clean_lines
 from etcdtui.ui.actions import CommandProvider, VerbActions
 from etcdtui.ui.background import CallEnded, close_within
+from etcdtui.ui.base import BaseScreen
 from etcdtui.ui.dashboard.header import first_look
 from etcdtui.ui.dashboard.screen import DashboardScreen
 from etcdtui.ui.dialogs.host_key_prompt import HostKeys, key_of, offered
@@ -222,6 +223,8 @@ class EtcdTui(VerbActions):
         field = self.focused if isinstance(self.focused, Input) else getattr(self.screen, "field", None)
         if self._typed_ahead.sent_on(event, field):
             event.prevent_default()  # Textual's own handler would search for a binding
+        elif isinstance(self.screen, BaseScreen):
+            self.screen.explain_key(event)
 
     # messages of panes and screens
 

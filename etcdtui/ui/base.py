@@ -5,7 +5,7 @@ A screen reads from here, and asks for more with a message of ``messages.py`` or
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Protocol
 
 from textual import events, getters
@@ -98,10 +98,14 @@ class BaseScreen(Screen[None]):
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         return not self.app.refuses(action)
 
-    def explain_key(self, event: events.Key, bindings: Iterable[Binding]) -> None:
-        """Say why a key of these does nothing in read-only mode."""
-        for binding in bindings:
+    def list_explained(self) -> list[Binding]:
+        """The keys that say so when read-only mode disables them."""
+        return []
+
+    def explain_key(self, event: events.Key) -> None:
+        """Called by the app, which alone knows whether the key was typed ahead for a field."""
+        for binding in self.list_explained():
             if self.app.refuses(binding.action) and event.key in binding.key.split(","):
-                event.stop()
+                event.prevent_default()
                 error = explain(self.app.cluster.name, binding.action)
                 self.notify(str(error), severity="warning", markup=False)

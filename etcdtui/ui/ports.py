@@ -75,7 +75,7 @@ class ClusterPort(Protocol):
         """Query every source now; returns at once."""
 
     def look_back(self, seconds: float, /) -> None:
-        """Choose the span of time that is read from Prometheus; returns at once."""
+        """Choose the span of time that is read from Prometheus, 0 for none; returns at once."""
 
     def canonical_health(self) -> tuple[str, str, str]:
         """Host, the command lines as typed by hand, and their raw output. Blocks."""

@@ -190,3 +190,12 @@ async def test_first_screen_shows_the_hour_only_while_an_alert_fires() -> None:
         assert "(last 2 min)" in it.text
         await it.press("5")
         assert "(last 1 h)" in it.text
+
+
+async def test_prometheus_is_read_only_while_the_graphs_are_shown() -> None:
+    async with driven() as it:
+        assert "look back 3600" not in it.cluster.calls
+        await it.press("5")
+        await it.until(lambda: it.cluster.calls[-1] == "look back 3600")
+        await it.press("escape")
+        await it.until(lambda: it.cluster.calls[-1] == "look back 0")

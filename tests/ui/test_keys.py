@@ -372,8 +372,9 @@ async def test_a_filter_typed_at_once_is_a_filter(keys: str, left: int) -> None:
         assert it.screen_name == "DashboardScreen", "no letter of it acted as a key"
 
 
-async def test_a_command_typed_at_once_is_a_command() -> None:
-    async with driven() as it:
+@pytest.mark.parametrize("read_only", [False, True])
+async def test_a_command_typed_at_once_is_a_command(read_only: bool) -> None:
+    async with driven(cluster=fakes.FakeCluster(fakes.healthy(), read_only=read_only)) as it:
         burst(it.app, ":backups\r")
         await it.until(lambda: it.app.focused is it.app.dashboard.backups)
         assert it.screen_name == "DashboardScreen"

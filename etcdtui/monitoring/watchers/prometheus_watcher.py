@@ -35,8 +35,9 @@ class PrometheusWatcher(Watcher):
         self._asked: object = None  # span, period of time and members of the last question for figures
 
     def look_back(self, seconds: float) -> None:
-        if self._span != (span := max(seconds, HOUR)):
-            self._span = span
+        """0: nothing is looked at."""
+        before, self._span = self._span, seconds and max(seconds, HOUR)
+        if self._span not in (0, before):
             self.poke()
 
     def round(self) -> None:
@@ -52,7 +53,8 @@ class PrometheusWatcher(Watcher):
         if view.api.value is not None:
             self.period = EVERY
             self._read_alerts()
-            self._read_span(self._span)
+            if span := self._span:
+                self._read_span(span)
 
     def failed(self, error: EtcdTuiError) -> None:
         alerts = self._recorded.alerts.failed(problem_of(error), self.state.clock())

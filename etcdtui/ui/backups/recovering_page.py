@@ -6,7 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 
-from textual import events, on
+from textual import on
+from textual.binding import Binding
 
 from etcdtui.model.backups.locations import Backup
 from etcdtui.ui import bindings as keys
@@ -42,8 +43,8 @@ class RecoveringPage(ReadingPage):
     def _moved(self) -> None:
         self.refresh_bindings()
 
-    def on_key(self, event: events.Key) -> None:
-        self.explain_key(event, keys.RECOVER)
+    def list_explained(self) -> list[Binding]:
+        return keys.RECOVER
 
     def action_recover(self) -> None:
         if (chosen := self.find_selection()) is not None:

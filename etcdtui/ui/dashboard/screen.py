@@ -7,7 +7,7 @@ from typing import ClassVar
 
 from textual import events, on
 from textual.app import ComposeResult
-from textual.binding import ActiveBinding, BindingType
+from textual.binding import ActiveBinding, Binding, BindingType
 from textual.containers import Container
 from textual.widget import Widget
 from textual.widgets import Input
@@ -131,10 +131,8 @@ class DashboardScreen(BaseScreen):
                     found[key] = active._replace(binding=replace(active.binding, show=False))
         return found
 
-    def on_key(self, event: events.Key) -> None:
-        """Explain why a key does nothing in read-only mode."""
-        taken = [*keys.DASHBOARD, *(keys.MEMBERS if self.members.has_focus else ())]
-        self.explain_key(event, taken)
+    def list_explained(self) -> list[Binding]:
+        return [*keys.DASHBOARD, *(keys.MEMBERS if self.members.has_focus else ())]
 
     def action_pane(self, number: int) -> None:
         """The graphs open at full size, and the next digit brings the other panes back."""

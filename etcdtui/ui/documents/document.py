@@ -6,8 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import ClassVar
 
-from textual import events
-from textual.binding import BindingType
+from textual.binding import Binding, BindingType
 
 from etcdtui.ui import bindings as keys
 from etcdtui.ui.page import TextPage
@@ -45,5 +44,5 @@ class DocumentScreen(TextPage):
         elif self._title is not None:
             self.title_bar.set_line((*self._title, ("  no longer true", Role.WARN)))
 
-    def on_key(self, event: events.Key) -> None:
-        self.explain_key(event, keys.ADVISED)
+    def list_explained(self) -> list[Binding]:
+        return keys.ADVISED

@@ -11,6 +11,7 @@ from textual.strip import Strip
 from textual.widget import Widget
 
 from etcdtui.model.cluster.history import Figure
+from etcdtui.model.cluster.recorded import HOUR
 from etcdtui.text import age
 from etcdtui.ui import bindings
 from etcdtui.ui.graphs.sheet import (
@@ -54,7 +55,11 @@ class GraphsPane(Widget, can_focus=True):
         self._draw()
 
     def on_show(self) -> None:
+        self.post_message(SpanChosen(self._span or HOUR))
         self._draw()
+
+    def on_hide(self) -> None:
+        self.post_message(SpanChosen(0))
 
     def watch_has_focus(self, _has_focus: bool) -> None:
         super().watch_has_focus(_has_focus)

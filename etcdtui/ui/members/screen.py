@@ -7,8 +7,7 @@ from dataclasses import replace
 from enum import Enum
 from typing import ClassVar
 
-from textual import events
-from textual.binding import BindingType
+from textual.binding import Binding, BindingType
 from textual.screen import ModalScreen
 
 from etcdtui.errors import EtcdTuiError
@@ -98,8 +97,8 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
     def action_replace(self) -> None:
         self.app.post_message(ReplaceWanted(self.member_id))
 
-    def on_key(self, event: events.Key) -> None:
-        self.explain_key(event, keys.MEMBER)
+    def list_explained(self) -> list[Binding]:
+        return [*super().list_explained(), *keys.MEMBER]
 
     def action_show(self, part: str) -> None:
         """Show a part; the same key returns to the diagnosis."""

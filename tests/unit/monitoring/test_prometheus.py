@@ -143,6 +143,14 @@ def test_long_span_is_read_only_when_chosen(monkeypatch: pytest.MonkeyPatch) -> 
     assert set(it.ask().spans) == {HOUR, 24 * HOUR}
 
 
+def test_only_alerts_are_read_while_nothing_is_looked_at(monkeypatch: pytest.MonkeyPatch) -> None:
+    it = Watched(monkeypatch)
+    it.watcher.look_back(0)
+    assert it.ask().list_firing(NOW) and len(it.asked) == 1
+    it.watcher.look_back(120)
+    assert set(it.ask().spans) == {HOUR}
+
+
 def test_failed_figures_keep_the_alerts_and_the_last_figures(monkeypatch: pytest.MonkeyPatch) -> None:
     it = Watched(monkeypatch)
     it.ask()
