@@ -11,7 +11,7 @@ import traceback
 from collections.abc import Iterator
 
 import pytest
-from hypothesis import HealthCheck, settings
+from hypothesis import HealthCheck, given, settings, strategies
 from xdist.scheduler import LoadFileScheduling
 
 settings.register_profile(
@@ -73,6 +73,8 @@ def pytest_xdist_make_scheduler(config, log):
 
 def pytest_collection_finish() -> None:
     """Keep the garbage collector from looking through thousands of tests again and again."""
+    # From Python 3.14 on, Hypothesis cannot register its generator once the objects are frozen.
+    given(strategies.none())(lambda _: None)()
     gc.collect()
     gc.freeze()
 

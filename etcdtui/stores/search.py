@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
 from itertools import groupby
 from pathlib import Path
@@ -93,6 +93,8 @@ def find(what: str, folders: Callable[[], Sequence[Path]]) -> list[Found]:
             path = Path(what).expanduser()
         except RuntimeError as exc:
             raise ConfigError(f"{clean(what)}: nobody of that name has a home on this machine.") from exc
+        with suppress(FileNotFoundError, NotADirectoryError, ValueError):
+            path.stat()  # from Python 3.14 on, is_file() calls what it may not look at missing
         if path.is_file() and path.name.endswith(SUFFIX):
             raise ConfigError(
                 f"{clean(what)} is the manifest of a backup, not one of its files.",

@@ -48,6 +48,7 @@ def trusting(name: str, ca: str | None) -> ssl.SSLContext:
     Raises ConfigError.
     """
     context = ssl.create_default_context()
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 would refuse authorities that curl accepts
     if ca:
         try:
             context.load_verify_locations(ca)

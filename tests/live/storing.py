@@ -124,7 +124,7 @@ class Nexus(BaseHTTPRequestHandler):
             time.sleep(4)
         if "close" in self.faults:
             self.rfile.read(BLOCK)
-            self.connection.close()
+            self.close_connection = True  # else the rest of the body is read as the next request
             return
         length = int(self.headers["Content-Length"])
         content = self.rfile.read(length)

@@ -26,6 +26,7 @@ from etcdtui.remote.kubernetes import kubeconfig as kube
 from etcdtui.remote.kubernetes.errors import Request
 from etcdtui.remote.kubernetes.exec_login import LoginProgram
 from etcdtui.remote.kubernetes.pace import Pace
+from etcdtui.remote.kubernetes.tls import verify_as_oc
 from etcdtui.text import reason
 
 PAGE = 500
@@ -142,6 +143,7 @@ class Api:
         if not settings.verify_ssl:  # the user's own choice; a warning would be printed over the screen
             disable_warnings(http.InsecureRequestWarning)
         fresh = client.ApiClient(configuration=settings)
+        verify_as_oc(fresh.rest_client.pool_manager)
         with self._lock:
             old, self._client = self._client, fresh
         log.info("API %s, with the credentials of %s", self.server, self._source)

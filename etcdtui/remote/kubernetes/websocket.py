@@ -25,6 +25,7 @@ from wsproto.utilities import generate_accept_token, generate_nonce
 
 from etcdtui.errors import Unreachable
 from etcdtui.remote.kubernetes.kubeconfig import impersonation
+from etcdtui.remote.kubernetes.tls import verify_as_oc
 
 _BLOCK = 256 * 1024
 LONGEST = 64 * 1024 * 1024  # most bytes of one message; API servers send 32 KiB
@@ -207,6 +208,7 @@ def connect(settings: Any, path: str, query: Sequence[tuple[str, str]], seconds:
     headers["Sec-WebSocket-Protocol"] = "v5.channel.k8s.io,v4.channel.k8s.io"
     url = f"{settings.host}{path}?{urlencode(query)}"
     with RESTClientObject(settings).pool_manager as manager:
+        verify_as_oc(manager)
         pool: Any = manager.connection_from_url(url)
         pool.ConnectionCls = type("Connection", (pool.ConnectionCls,), {"response_class": _ExactResponse})
         response: Any = manager.request(

@@ -1,0 +1,39 @@
+"""TLS to the API: the same certificates are accepted on every version of Python."""
+
+from __future__ import annotations
+
+import ssl
+from typing import Any
+
+from urllib3 import PoolManager
+from urllib3.util import create_urllib3_context, resolve_cert_reqs
+
+
+def verify_as_oc(manager: PoolManager) -> None:
+    """Verify chain and name, but not the finer points of RFC 5280.
+
+    Python 3.13 began to insist on those, and so refuses many private authorities that ``oc`` accepts.
+    """
+    pools: dict[str, Any] = manager.pool_classes_by_scheme
+    pool = pools["https"]
+
+    def connect(self: Any) -> None:
+        # A context for each connection: urllib3 loads certificates into it, which is not thread-safe.
+        self.ssl_context = _make_context(self)
+        if self.proxy is not None and self.proxy.scheme == "https":
+            self.proxy_config = self.proxy_config._replace(ssl_context=_make_context(self))
+        pool.ConnectionCls.connect(self)
+
+    connection = type(pool.ConnectionCls.__name__, (pool.ConnectionCls,), {"connect": connect})
+    pools = {**pools, "https": type(pool.__name__, (pool,), {"ConnectionCls": connection})}
+    manager.pool_classes_by_scheme = pools
+
+
+def _make_context(connection: Any) -> ssl.SSLContext:
+    context = create_urllib3_context(cert_reqs=resolve_cert_reqs(connection.cert_reqs))
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    if connection.ca_certs or connection.ca_cert_data:
+        context.load_verify_locations(connection.ca_certs, cadata=connection.ca_cert_data)
+    else:
+        context.load_default_certs()
+    return context
