@@ -42,6 +42,7 @@ def register(commands: Commands, shared: Shared) -> None:
 def _run(options: argparse.Namespace) -> int:
     from etcdtui.config.user import state_directory
     from etcdtui.procedures.doctor.checkup import check_all
+    from etcdtui.procedures.doctor.hosts import explain_hostless
 
     config = cluster_config(options)
     cluster = cluster_of(replace(config, read_only=True))  # else it would delete debug pods that were left
@@ -61,7 +62,8 @@ def _run(options: argparse.Namespace) -> int:
         told = {"schema": 1, "cluster": config.name, "at": view.now, "exit_code": code, "checks": checks}
         print(json.dumps(told, indent=2))
     else:
-        for line in format_results(config.name, results, {host.name for host in view.hosts}):
+        hosts = () if explain_hostless(view) else {host.name for host in view.hosts}  # they are not all
+        for line in format_results(config.name, results, hosts):
             print(line)
     return code
 

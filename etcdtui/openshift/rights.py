@@ -75,6 +75,7 @@ TO_LOOK: Mapping[str, tuple[Right, ...]] = {
         Right("list", "nodes"),
         Right("list", "pods", namespace=etcd_pod.NAMESPACE),
         Right("get", "clusterversions", _CONFIG, name="version"),
+        Right("get", "infrastructures", _CONFIG, name="cluster"),
         Right("list", "clusteroperators", _CONFIG),
         Right("list", "machineconfigpools", "machineconfiguration.openshift.io"),
         *_on_machines("list"),
@@ -82,7 +83,13 @@ TO_LOOK: Mapping[str, tuple[Right, ...]] = {
 }
 TO_CHANGE: Mapping[str, tuple[Right, ...]] = {
     "fix": _NEW_CERTIFICATES,
-    "replace": (*_NEW_CERTIFICATES, *_on_machines("get create delete"), *_APPROVAL),
+    "replace": (
+        *_NEW_CERTIFICATES,
+        *_on_machines("get create delete"),
+        Right("list", "controlplanemachinesets", "machine.openshift.io", machines.NAMESPACE),
+        *_expand("get delete", "nodes"),
+        *_APPROVAL,
+    ),
     "restore": (
         *(right for operand in operators.OPERATORS for right in _redeploy(operand)),
         *_APPROVAL,
@@ -90,6 +97,9 @@ TO_CHANGE: Mapping[str, tuple[Right, ...]] = {
         *_expand("list delete", "pods", namespace=ovn.NAMESPACE),
         Right("watch", "configmaps", namespace=etcd_pod.NAMESPACE),
     ),
-    "recover": _expand("get create", "*", "*"),  # a backup may hold any kind
+    "recover": (
+        *_expand("get list create", "*", "*"),  # a backup may hold any kind
+        Right("patch", "persistentvolumes"),
+    ),
 }
 """By procedure, besides those to look."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from etcdtui.config.clusters import ClusterConfig
@@ -15,7 +16,7 @@ from etcdtui.text import counted
 if TYPE_CHECKING:
     from etcdtui.remote.kubernetes.api import Api
 
-_LOGIN = (("oc", "login"),)
+Commands = tuple[tuple[str, ...], ...]
 
 
 def check_api(config: ClusterConfig, log_in: Callable[[], Api]) -> list[Result]:
@@ -35,7 +36,7 @@ def check_api(config: ClusterConfig, log_in: Callable[[], Api]) -> list[Result]:
         api = log_in()
         rights = judge_rights(config, api.namespace, may)
     except EtcdTuiError as error:
-        return [_explain(error)]
+        return [_explain(error, _aim_login(config))]
     return [Result(Topic.API, Code.OK, f"Logged in to {api.server}."), *rights]
 
 
@@ -44,10 +45,17 @@ def judge_rights(config: ClusterConfig, namespace: str, may: Callable[[Right], b
     needs: dict[str, Sequence[Right]] = {**TO_LOOK, **({} if config.read_only else TO_CHANGE)}
     if config.reach != "ssh":
         needs["status without SSH"] = list_exec_rights(etcd_pod.NAMESPACE)
+        etcd = Right("get", "pods", namespace=etcd_pod.NAMESPACE)
+        needs["diagnose without SSH"] = (etcd, replace(etcd, subresource="log"))
         if not config.read_only:  # one namespace that takes a debug pod is enough
-            choices = [debug_pod.list_rights(each) for each in debug_pod.namespaces(namespace)]
+            choices = [
+                # The pod gets the image of etcd's, and is read until it runs.
+                (*debug_pod.list_rights(each), etcd, replace(etcd, namespace=each))
+                for each in debug_pod.namespaces(namespace)
+            ]
             needs["backup without SSH"] = next((c for c in choices if all(map(may, c))), choices[0])
-    results = [_sum_up({name: [r for r in rights if not may(r)] for name, rights in needs.items()})]
+    lacking = {name: [right for right in rights if not may(right)] for name, rights in needs.items()}
+    results = [_sum_up(lacking, _aim_login(config))]
     if config.read_only:
         results.append(
             Result(Topic.RIGHTS, Code.NOT_CONFIGURED, "Read-only: no procedure changes it from here.")
@@ -55,7 +63,12 @@ def judge_rights(config: ClusterConfig, namespace: str, may: Callable[[Right], b
     return results
 
 
-def _sum_up(lacking: Mapping[str, Sequence[Right]]) -> Result:
+def _aim_login(config: ClusterConfig) -> Commands:
+    """Without the flag, oc would renew the login of its default kubeconfig."""
+    return (("oc", "login", *(("--kubeconfig", config.kubeconfig) if config.kubeconfig else ())),)
+
+
+def _sum_up(lacking: Mapping[str, Sequence[Right]], login: Commands) -> Result:
     missing = tuple(dict.fromkeys(str(right) for rights in lacking.values() for right in rights))
     if not missing:
         return Result(Topic.RIGHTS, Code.OK, "The login has every right that is needed.")
@@ -64,18 +77,18 @@ def _sum_up(lacking: Mapping[str, Sequence[Right]]) -> Result:
         Code.RIGHT_MISSING,
         f"The login lacks {counted(len(missing), 'right')}:",
         "Ask an administrator for that, or log in as one:",
-        _LOGIN,
+        login,
         missing,
         tuple(name for name, rights in lacking.items() if rights),
     )
 
 
-def _explain(error: EtcdTuiError) -> Result:
+def _explain(error: EtcdTuiError, login: Commands) -> Result:
     if isinstance(error, AuthFailed | Forbidden):  # only the anonymous user may not ask for their rights
         code, sentence = Code.LOGIN_REFUSED, "The API does not accept the login."
     elif isinstance(error, ConfigError):
         code, sentence = Code.BAD_CONFIGURATION, "The kubeconfig cannot be used."
     else:
         code, sentence = Code.UNREACHABLE, "The API cannot be asked."
-    cure, commands = ("Log in again:", _LOGIN) if code is Code.LOGIN_REFUSED else (error.hint, ())
+    cure, commands = ("Log in again:", login) if code is Code.LOGIN_REFUSED else (error.hint, ())
     return Result(Topic.API, code, sentence, cure, commands, (error.message,), blocked=(Topic.RIGHTS,))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdtui.model.backups.locations import HERE, Backup
+from etcdtui.model.backups.locations import HERE, Backup, LocationKind
 from etcdtui.model.backups.verification import RESTORED
 from etcdtui.model.cluster.backup_inventory import foreign_to, last_proven
 from etcdtui.model.cluster.health import judge
@@ -24,7 +24,8 @@ def find_verdict(view: ClusterView) -> Finding | None:
 def judge_backups(view: ClusterView) -> list[Result]:
     finding, last = find_verdict(view), last_proven(view)
     blocked = () if last else (Topic.REHEARSAL,)
-    unlisted = not view.hosts or any(not seen.listed for seen in view.places if not seen.place.is_host)
+    unread = not any(host.facts.value for host in view.hosts)  # nor is it known whose a backup is
+    unlisted = unread or any(not seen.listed for seen in view.places if not seen.place.is_host)
     if finding is not None and finding.severity is Severity.GOOD:
         result = Result(Topic.BACKUP, Code.OK, finding.sentence)
     elif finding is None or unlisted:
@@ -40,8 +41,9 @@ def _judge_rehearsal(view: ClusterView, last: Backup) -> Result:
     ours = (backup for backup in view.known_backups if foreign_to(view, backup) is False)
     tried = next((backup for backup in ours if backup.failed_rehearsal or _was_restored(backup)), None)
     here = last.copy_in(HERE)
-    fetch = () if here is not None and here.proven else (("etcdtui", "fetch", last.stamp),)
-    rehearse = (*fetch, ("etcdtui", "rehearse", "last"))
+    stored = any(copy.proven and copy.place.kind is LocationKind.STORE for copy in last.copies)
+    bring = (("etcdtui", "fetch", last.stamp),) if stored else _BACKUP  # fetch takes nothing from a host
+    rehearse = (*(() if here is not None and here.proven else bring), ("etcdtui", "rehearse", "last"))
     if tried is None:
         sentence = "None of the kept backups was rehearsed."
         return Result(Topic.REHEARSAL, Code.REHEARSAL_MISSING, sentence, "Rehearse one:", rehearse)

@@ -98,7 +98,7 @@ def _check_hosts(cluster: Cluster, config: ClusterConfig) -> list[Result]:
     if without:
         tried = [one for name in without for one in found[name]]
         results += hosts.judge_without_ssh(cluster.view(), without, tried)
-    return results
+    return [*results, *hosts.explain_hostless(cluster.view())]
 
 
 def _check_host(cluster: Cluster, view: ClusterView, host: HostView) -> list[Result]:

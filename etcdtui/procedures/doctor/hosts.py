@@ -86,6 +86,15 @@ def explain_no_host(config: ClusterConfig, view: ClusterView) -> Result:
     return Result(Topic.SSH, code, "No host is known.", cure, blocked=(Topic.SUDO, *AS_ROOT))
 
 
+def explain_hostless(view: ClusterView) -> list[Result]:
+    """Members that no known host stands for: nothing was checked there, and no procedure reaches them."""
+    members = view.members.value.members if view.members.value else ()
+    names = tuple(one.name for one in members if one.name and view.holds_name(one) and not view.host_of(one))
+    cure = "Add it to hosts in clusters.toml, under the name of its member."
+    result = Result(Topic.SSH, Code.NO_ANSWER, "No host is known for this member.", cure, subjects=names)
+    return [replace(result, blocked=(Topic.SUDO, *AS_ROOT))] if names else []
+
+
 def _check_sudo(ssh: Runner, layout: Layout) -> Result:
     done = ssh.run((*layout.sudo, "true"), timeout=ASK)
     if done.ok:
@@ -126,7 +135,7 @@ def judge_scripts(host: str, node: str, report: HostReport, missing: Sequence[st
             "A restore could not run there.",
             "See what is wrong with the member:",
             (("etcdtui", "diagnose"),),
-            tuple(f"{reason[0].upper()}{reason[1:]}." for reason in reasons),
+            tuple(f"{host}: {reason}." for reason in reasons),
         )
     return Result(Topic.SCRIPTS, Code.OK, f"Present, of OpenShift {release}.")
 
@@ -143,7 +152,7 @@ def check_jobs(ssh: Runner, layout: Layout) -> Result:
             return Result(Topic.JOBS, Code.OK, "The job folder is usable.")
         case ["unwritable"]:
             cure = "Make it writable, or set layout.jobs. Its mount, there:"
-            mount = ("findmnt", "-T", folder)
+            mount = ("findmnt", "-T", parent)  # silent about a folder that is missing
             return Result(Topic.JOBS, Code.FOLDER_UNWRITABLE, f"{folder} cannot be written.", cure, (mount,))
         case ["full"]:
             usage = ("sudo", "du", "-hd2", parent)

@@ -62,7 +62,7 @@ def check_store(view: ClusterView, store: StoreConfig, identity: Path | None) ->
 
 
 def _check_writing(view: ClusterView, store: StoreConfig) -> Result:
-    backup = (("etcdtui", "backup", "--store", store.name),)
+    backup = (("etcdtui", "backup"),)  # with --store, every other store would lack that one
     folder = store.settings.path if isinstance(store.settings, DirectorySettings) else None
     if folder is not None and (fault := check_folder(Topic.STORE, folder / safe(view.name), needed(view))):
         return fault

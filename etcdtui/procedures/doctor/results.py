@@ -103,8 +103,9 @@ def merge(results: Iterable[Result]) -> tuple[Result, ...]:
     merged: dict[Result, Result] = {}
     for result in results:
         kind = replace(result, subjects=(), details=())
-        first = merged.get(kind)
-        merged[kind] = replace(first, subjects=first.subjects + result.subjects) if first else result
+        first = merged.get(kind, kind)
+        details = tuple(dict.fromkeys(first.details + result.details))
+        merged[kind] = replace(kind, subjects=first.subjects + result.subjects, details=details)
     return tuple(sorted(merged.values(), key=lambda result: list(Topic).index(result.topic)))
 
 

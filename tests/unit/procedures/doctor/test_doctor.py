@@ -138,6 +138,34 @@ def test_missing_right_names_the_procedures_that_need_it():
     assert result.details == ("delete secrets -n openshift-etcd",)
 
 
+@pytest.mark.parametrize(
+    ("words", "procedures"),
+    [
+        ("delete nodes", ("replace",)),
+        ("list controlplanemachinesets -n openshift-machine-api", ("replace",)),
+        ("get infrastructures/cluster", ("status",)),
+        ("list *", ("recover",)),
+        ("patch persistentvolumes", ("recover",)),
+        ("get pods --subresource=log -n openshift-etcd", ("diagnose without SSH",)),
+        ("get pods -n openshift-etcd", ("diagnose without SSH", "backup without SSH")),
+    ],
+)
+def test_right_that_only_a_late_step_uses_is_asked_for(words, procedures):
+    (result,) = judge_rights(CONFIG, "", lambda right: str(right) != words)
+    assert (result.details, result.subjects) == ((words,), procedures)
+
+
+def test_new_login_goes_to_the_configured_kubeconfig():
+    (result,) = judge_rights(replace(CONFIG, kubeconfig="/prod"), "", lambda right: False)
+    assert result.commands == (("oc", "login", "--kubeconfig", "/prod"),)
+
+
+def test_member_without_a_host_is_unchecked():
+    assert hosts.explain_hostless(healthy()) == []
+    results = hosts.explain_hostless(healthy(hosts=(host(1), host(2))))
+    assert ([one.subjects for one in results], choose_exit_code(results)) == ([("masternode3",)], 3)
+
+
 @pytest.mark.parametrize(("current", "code"), [("mine", Code.OK), ("", Code.RIGHT_MISSING)])
 def test_one_namespace_for_debug_pods_is_enough(current, code):
     results = judge_rights(CONFIG, current, lambda right: right.verb != "use" or right.namespace == "mine")
@@ -199,11 +227,29 @@ def test_unlisted_store_leaves_the_last_backup_unknown(tmp_path):
     )
 
 
+def test_backup_is_not_called_missing_while_no_host_was_read():
+    view = replace(view_of(), hosts=(host(1, facts=Reading(problem=Problem(Fault.SILENT, "late"))),))
+    assert list_codes(judge_backups(view)) == [Code.NO_ANSWER]
+
+
+@pytest.mark.parametrize(
+    ("place", "first"),
+    [(HERE, "rehearse"), (NAS, "fetch"), (Location(LocationKind.HOST, "masternode1"), "backup")],
+)
+def test_cure_of_a_missing_rehearsal_begins_where_the_backup_is(place, first, tmp_path):
+    copy = replace(keep(tmp_path, JULY), place=place)
+    found = copy.set.files if place.is_host else ()
+    read = host(1, facts=Reading(replace(host(1).facts.value, backups=found), NIGHT))
+    view = healthy(now=NIGHT, hosts=(read,), places=(LocationView(place, Reading((copy,), NIGHT)),))
+    assert judge_backups(view)[-1].commands[0][1] == first
+
+
 def test_remote_store_is_never_called_writable(tmp_path):
     store, empty = StoreConfig("nas", NexusSettings("https://nexus.invalid/repository/x")), Reading((), NIGHT)
     results = check_store(view_of(store=empty), store, None)
     assert (results[0].code, choose_exit_code(results)) == (Code.NEEDS_WRITE, 0)
-    assert check_store(view_of(keep(tmp_path, JULY), store=empty), store, None)[0].code is Code.UPLOAD_MISSING
+    lacking = check_store(view_of(keep(tmp_path, JULY), store=empty), store, None)[0]
+    assert (lacking.code, lacking.commands) == (Code.UPLOAD_MISSING, (("etcdtui", "backup"),))
 
 
 @pytest.mark.parametrize(
@@ -245,7 +291,7 @@ def test_same_cause_on_several_hosts_is_one_result_and_foreign_text_stays_text()
     results = [one for name in "ab" for one in attribute(name, check_host(errors.TimedOut(f"\x1b[2J{name}")))]
     merged = merge([Result(Topic.KEY, Code.OK, "Fine."), *results])
     assert [(one.topic, one.subjects) for one in merged] == [(Topic.SSH, ("a", "b")), (Topic.KEY, ())]
-    assert choose_exit_code(merged) == 1
+    assert (len(merged[0].details), choose_exit_code(merged)) == (2, 1)
     assert "\x1b" not in "".join(format_results("prod", merged, "abc"))
 
 
