@@ -1,6 +1,6 @@
 """Makes the pictures of the README from a real lab: ``python screenshots/make.py [FOLDER]``.
 
-The program runs as it is, without a terminal; what it shows is saved as SVG.
+The program runs as in the demo, without a terminal; what it shows is saved as SVG. It wants a quiet machine.
 """
 
 from __future__ import annotations
@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 import re
 import sys
-import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -16,90 +15,117 @@ from pathlib import Path
 from textual.pilot import Pilot
 
 from etcdtui.config import clusters as config
+from etcdtui.drill.demo import BACKUPS, Demo, find_in_demo
 from etcdtui.lab.demo import Lab
-from etcdtui.model.cluster.health import ClusterHealth, Level, judge
-from etcdtui.model.findings.all_rules import find
+from etcdtui.model.cluster.health import Level
+from etcdtui.model.findings.finding import Severity
 from etcdtui.monitoring import Cluster
-from etcdtui.procedures.service import Operations
+from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.ui.app import EtcdTui
+from etcdtui.ui.procedure.screen import ProcedureScreen
 from etcdtui.ui.restore.advice_page import RestoreScreen
 
-SIZE = (120, 28)
-PATIENCE = 60.0
+DASHBOARD, DIAGNOSIS, PLAN = (130, 40), (100, 23), (100, 20)
+HISTORY = 110.0  # seconds for the graphs to fill
+PATIENCE = 180.0
 
 
 class Camera:
     """One run of the program in front of the lab, and a folder for the pictures."""
 
-    def __init__(self, lab: Lab, cluster: Cluster, pilot: Pilot[None], folder: Path) -> None:
-        self.lab, self.cluster, self.pilot, self.folder = lab, cluster, pilot, folder
+    def __init__(self, lab: Lab, app: EtcdTui, pilot: Pilot[None], folder: Path) -> None:
+        self.lab, self.app, self.pilot, self.folder = lab, app, pilot, folder
 
-    async def until(self, true: Callable[[ClusterHealth], bool]) -> None:
-        end = time.monotonic() + PATIENCE
-        while not true(judge(self.cluster.view())):
-            if time.monotonic() > end:
-                raise SystemExit("The lab did not come to the state to be shown.")
-            await self.pilot.pause(0.1)
-
-    async def shown(self, true: Callable[[], object]) -> None:
-        """Wait for something that a thread brings to the screen."""
+    async def wait_for(self, true: Callable[[], object]) -> None:
         end = time.monotonic() + PATIENCE
         while not true():
             if time.monotonic() > end:
-                raise SystemExit("The screen did not come to the state to be shown.")
-            await self.pilot.pause(0.1)
+                self.take("stuck")
+                raise SystemExit("The screen did not come to the state to be shown: see stuck.svg.")
+            await self.pilot.pause(0.2)
 
-    async def take(self, name: str, settle: float = 1.0) -> None:
-        await self.pilot.pause(settle)
-        svg = self.pilot.app.export_screenshot(title="etcdtui")
+    async def press(self, *keys: str) -> None:
+        """Slowly, for a new page ignores what is typed at once."""
+        for key in keys:
+            await self.pilot.pause(1.5)
+            await self.pilot.press(key)
+
+    def take(self, name: str) -> None:
+        svg = self.app.export_screenshot(title="etcdtui")
         # The font is a browser's own monospace: a README may not load one from elsewhere.
         svg = re.sub(r"@font-face\s*{[^}]*}", "", svg)
+        svg = svg.replace("<svg ", '<svg xml:space="preserve" ', 1)  # else some viewers drop leading blanks
         # Paths as they are on a real host, where no folder of a lab stands before them.
         root = rf"{re.escape(str(self.lab.directory))}/nodes/[\w-]+"
         svg = re.sub(rf'textLength="[^"]*" ([^>]*>[^<]*?){root}', r"\1", svg)
         (self.folder / f"{name}.svg").write_text(svg, encoding="utf-8")
+        print(name)
+
+
+def is_calm(app: EtcdTui) -> bool:
+    found = app.state.findings if app.state else ()
+    return bool(found) and all(one.severity is Severity.GOOD for one in found)
+
+
+def find_gate(app: EtcdTui) -> GateKind | None:
+    """What the running procedure waits for."""
+    run = app.control.run
+    steps = run.procedure.steps if run else ()
+    return next((s.gate.kind for s in steps if run and run.records[s.key].state is StepState.WAITING), None)
 
 
 async def play(camera: Camera) -> None:
-    """A healthy cluster, a backup, a member down and why, then the quorum lost and what to do."""
-    app, press = camera.pilot.app, camera.pilot.press
-    await camera.until(lambda health: health.level is Level.HEALTHY)
-    await camera.take("healthy", settle=45)
-    await press("b")
-    await camera.pilot.pause(2)
-    await press("enter")
-    await camera.take("backup", settle=12)
-    await press("escape")
-    camera.lab.do("stop", "masternode3")
-    await camera.until(lambda health: health.level is Level.DEGRADED)
-    await camera.take("member-down", settle=12)
-    await press("1", "G", "enter")
-    await camera.take("diagnosis", settle=10)
-    await press("escape")
-    camera.lab.do("stop", "masternode2")
-    await camera.until(lambda health: health.level is Level.NO_QUORUM)
-    await press("R")
-    await camera.shown(lambda: isinstance(app.screen, RestoreScreen) and app.screen.found)
-    await camera.take("restore-advice")
+    """A healthy cluster; a member with damaged data, and its replacement; a second one, and the restore."""
+    app, pause = camera.app, camera.pilot.pause
+    await pause(HISTORY)
+    await camera.wait_for(lambda: app.dashboard.backups.count[1] == BACKUPS and is_calm(app))
+    camera.take("dashboard")
+
+    await camera.pilot.resize_terminal(*DIAGNOSIS)
+    camera.lab.do("damage-data", "masternode3")
+    await camera.wait_for(lambda: any(one.cause for one in app.look().findings))
+    await pause(15)  # until it has crashed often enough to call it a loop
+    await camera.press("1", "G", "enter")
+    await pause(8)
+    camera.take("diagnosis")
+
+    await camera.pilot.resize_terminal(*PLAN)
+    await camera.press("X")
+    await camera.wait_for(lambda: isinstance(app.screen, ProcedureScreen))
+    await pause(2)
+    camera.take("replace-plan")
+
+    app.action_home()
+    camera.lab.do("damage-data", "masternode2")
+    await camera.wait_for(lambda: app.look().health.level is Level.NO_QUORUM)
+    await pause(15)
+    await camera.press("R")
+    await camera.wait_for(lambda: isinstance(app.screen, RestoreScreen) and app.screen.found)
+    await camera.press("enter", "enter", "enter")
+    await camera.wait_for(lambda: isinstance(app.screen, ProcedureScreen))
+    while find_gate(app) is not GateKind.PHRASE:
+        await camera.press("enter")
+        await pause(1)
+        await camera.wait_for(lambda: find_gate(app))
+    await pause(5)
+    camera.take("restore-gate")
 
 
 async def show(lab: Lab, folder: Path) -> None:
     """Run the program in front of the lab."""
-    state = lab.directory / "state"
-    cluster = Cluster(config.load(lab.config).cluster(None), state)
-    cluster.keep_diagnosing()
-    operations = Operations(cluster, state)
-    app = EtcdTui(cluster, operations, find)
-    async with app.run_test(size=SIZE) as pilot:
-        await play(Camera(lab, cluster, pilot, folder))  # type: ignore[arg-type]
-    operations.close()
-    cluster.close()
+    state, configured = lab.directory / "state", config.load(lab.config).cluster(None)
+    with Demo(lab, configured, state) as demo:
+        cluster = Cluster(configured, state)
+        cluster.keep_diagnosing()
+        app = EtcdTui(cluster, demo.operate(cluster), find_in_demo)
+        async with app.run_test(size=DASHBOARD) as pilot:
+            await play(Camera(lab, app, pilot, folder))
 
 
 def main() -> None:
     folder = Path(sys.argv[1]) if len(sys.argv) > 1 else Path(__file__).parent
     folder.mkdir(parents=True, exist_ok=True)
-    with Lab(directory=Path(tempfile.gettempdir()) / "lab", progress=print) as lab:
+    with Lab(progress=print) as lab:
         asyncio.run(show(lab, folder))
     print(f"The pictures are in {folder}.")
 
