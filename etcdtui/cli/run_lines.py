@@ -98,6 +98,8 @@ class RunLines:
         if event.measured is None:
             awaiting = clean(event.awaiting) if event.elapsed >= 3 else ""
             return _label("running", f"{title}  {age(event.elapsed)}  {awaiting}")
+        if event.note:
+            return _label("running", f"{title}: {clean(event.note)}")
         words = [size(event.measured)]
         if event.total:
             words = [draw_bar(event.measured, event.total), *words, f"of {size(event.total)}"]

@@ -57,6 +57,7 @@ class Progress:
     total: int | None = None
     rate: float | None = None
     left: float | None = None
+    note: str = ""  # why a transfer does not move
 
 
 @dataclass(frozen=True, slots=True)

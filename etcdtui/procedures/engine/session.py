@@ -137,7 +137,8 @@ class RunSession:
             self.progress(step, "")
             return
         awaiting = f"{moved.name}: {moved.note}" if moved.note else moved.name
-        self.tell(Progress(step.key, self.elapsed, moved.done, awaiting, moved.total, moved.rate, moved.left))
+        figures = moved.total, moved.rate, moved.left
+        self.tell(Progress(step.key, self.elapsed, moved.done, awaiting, *figures, moved.note))
 
     def output(self, step: Step, text: str, *, stderr: bool) -> None:
         if not text or self._shown > OUTPUT_LIMIT:

@@ -57,6 +57,11 @@ def test_a_failure_that_ends_the_run_is_told_once_on_a_terminal() -> None:
     assert (printed.count("FAILURE"), printed.count("LEFT")) == (1, 1)
 
 
+def test_a_transfer_that_does_not_move_says_why_instead_of_its_bar() -> None:
+    printed = print_run(Progress(LAST.key, 9.0, 512, "snapshot.db", 1024, note="STALLED"), terminal=True)
+    assert "STALLED" in printed and "█" not in printed
+
+
 def test_verbose_adds_findings_and_output_as_text() -> None:
     printed = print_run(*RUN, terminal=True, verbose=True)
     assert printed.count("FOUND") == 60 and "PRINTED \\x1b[2J" in printed
