@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Self
 
 from etcdtui.config.clusters import ClusterConfig
-from etcdtui.drill.backups import open_for_backups
+from etcdtui.drill.backups import PLACES, open_for_backups
 from etcdtui.errors import CommandFailed, EtcdTuiError
 from etcdtui.lab.action_registry import On
 from etcdtui.lab.demo import Lab
@@ -111,12 +111,15 @@ class Demo:
 class _DemoOperations(Operations):
     """No procedure of the user meets one of the demo's backups."""
 
-    def __init__(self, cluster: Cluster, state: Path, before_plan: Callable[[], None]) -> None:
+    def __init__(self, cluster: Cluster, state: Path, end_backups: Callable[[], None]) -> None:
         super().__init__(cluster, state)
-        self._before_plan = before_plan
+        self._end_backups, self._is_first = end_backups, True
 
     def plan(self, request: PlanRequest, view: ClusterView | None = None) -> Procedure:
-        self._before_plan()
+        if self._is_first:
+            self._end_backups()
+            self._cluster.look_at_places(PLACES)  # the view may still show the last one's job
+            self._is_first = False
         return super().plan(request, view)
 
 
