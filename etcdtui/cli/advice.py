@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import logging
 import re
-from collections.abc import Callable
+import shlex
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from typing import TextIO
 
 from etcdtui.terminal_output import fitted, say
@@ -26,11 +28,19 @@ _KEYS = {
     "enter": "etcdtui diagnose",
 }
 _NODE = r"[\w.:-]*\w"
+_FOREIGN = re.compile(r"“[^”]*”|(?:\bits|^ *) log: (?!l on the member).*")  # names, output and log lines
+_ON_CLUSTER = re.compile(
+    r"(?<![\w/-])etcdtui(?= (?:status|diagnose|doctor|fix|defrag|maintenance|space|backups?|fetch|prune"
+    r"|verify|rehearse|extract|recover|restore|resume)\b)"
+    r"|(?:(?<=start )|(?<=[Rr]un ))etcdtui(?=,| without)"
+)
+_where: list[str] = []  # the options that chose the cluster; a run prints from its own thread
 
 
 def _lead_to_command(found: re.Match[str]) -> str:
     """The goal first, so that the command ends the sentence."""
-    goal, node = found["goal"], {"a member": "NODE", None: ""}.get(found["node"], found["node"])
+    unnamed = "NODE" if found["key"] == "F" else ""
+    goal, node = found["goal"], {"a member": "NODE", None: unnamed}.get(found["node"], found["node"])
     command = f"{_KEYS[found['key']]} {node}".rstrip()
     return f"{goal[:1].upper()}{goal[1:]}: {command}{'.' if found.end() < len(found.string) else ''}"
 
@@ -65,7 +75,8 @@ _RULES: tuple[tuple[str, str | Callable[[re.Match[str]], str]], ...] = (
     (r"Continue or abandon it \(:resume\)", "Continue it (etcdtui resume), or abandon this run (:resume)"),
     (r"(?::backups, enter,|\bd, then) v\b", "etcdtui verify STAMP"),
     (
-        r"(?<![\w/]):(help|space|defrag|backups(?!, enter| in the)|(?<!this run \(:)resume(?! in the))\b",
+        rf"(?<![\w/]):(help|space|defrag(?! {DASHBOARD})|backups(?!, enter| in the)"
+        r"|(?<!this run \(:)resume(?! in the))\b",
         r"etcdtui \1",
     ),
     # No command brings a backup from a host, or abandons a run.
@@ -77,10 +88,25 @@ _RULES: tuple[tuple[str, str | Callable[[re.Match[str]], str]], ...] = (
 )
 
 
+@contextmanager
+def aim_advice(where: Sequence[str]) -> Iterator[None]:
+    """Meanwhile the commands in advice carry these options, or they would reach the default cluster."""
+    _where[:] = where
+    try:
+        yield
+    finally:
+        _where.clear()
+
+
 def name_commands(sentence: str) -> str:
+    sentence = sentence.replace("\0", "")
+    foreign = iter(_FOREIGN.findall(sentence))
+    sentence = _FOREIGN.sub("\0", sentence)
     for pattern, command in _RULES:
         sentence = re.sub(pattern, command, sentence)
-    return sentence.rstrip()
+    # Before the command's name, since a sentence does not mark where a command ends.
+    sentence = _ON_CLUSTER.sub(lambda _: shlex.join(("etcdtui", *_where)), sentence)
+    return re.sub("\0", lambda _: next(foreign), sentence).rstrip()
 
 
 def phrase(line: str, stream: TextIO | None = None) -> str:

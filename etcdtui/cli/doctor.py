@@ -13,7 +13,7 @@ from typing import Any
 
 from etcdtui.cli.advice import phrase
 from etcdtui.cli.cluster import cluster_config, cluster_of
-from etcdtui.cli.options import UNKNOWN, Commands, Shared
+from etcdtui.cli.options import UNKNOWN, Commands, Shared, list_where
 from etcdtui.procedures.doctor.results import Result, State, choose_exit_code
 from etcdtui.terminal_output import Ticker
 from etcdtui.text import clean, listed
@@ -71,9 +71,7 @@ def _run(options: argparse.Namespace) -> int:
 
 def _aim_commands(result: Result, options: argparse.Namespace) -> Result:
     """A cure must reach the cluster that was checked, not the default one."""
-    given = vars(options)
-    names = (name for name in ("config", "cluster", "ssh", "kubeconfig", "context") if name in given)
-    where = tuple(word for name in names for word in (f"--{name}", str(given[name])))
+    where = list_where(options)
     aimed = (c + where if c[0] == "etcdtui" and c[1:2] != ("help",) else c for c in result.commands)
     return replace(result, commands=tuple(aimed))
 

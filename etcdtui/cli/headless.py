@@ -23,11 +23,12 @@ from etcdtui.cli.run_lines import RunLines
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.kinds import get_kind
-from etcdtui.procedures.states import Choice, GateKind, StepState
+from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
 from etcdtui.terminal_output import say
 
 SKIPPED = "it failed, and this run asks no questions"
 ON_SCREEN = "Only a person decides that: start etcdtui, and continue there."
+DEFRAG_ON_SCREEN = "Only a person decides that: start etcdtui, and type :defrag in the dashboard."
 
 
 class Running(Protocol):
@@ -65,7 +66,9 @@ class Console:
     def __call__(self, event: Event) -> None:
         """Called from the engine's thread."""
         if isinstance(event, Finished) and self._asked:
-            event = replace(event, sentence=f"{event.sentence} {ON_SCREEN}")
+            # A run that was cancelled cannot be continued.
+            anew = self.procedure.kind == "defragment" and event.ending is Ending.CANCELLED
+            event = replace(event, sentence=f"{event.sentence} {DEFRAG_ON_SCREEN if anew else ON_SCREEN}")
         try:
             self._tell(event)
         finally:  # even if printing fails: otherwise the run would wait forever

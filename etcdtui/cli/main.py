@@ -17,7 +17,7 @@ from itertools import groupby
 
 from etcdtui import __version__
 from etcdtui.cli import dashboard
-from etcdtui.cli.advice import offer_log, tell
+from etcdtui.cli.advice import aim_advice, offer_log, tell
 from etcdtui.cli.options import (
     BROKEN,
     COULD_NOT,
@@ -26,6 +26,7 @@ from etcdtui.cli.options import (
     Commands,
     Parser,
     add_log_option,
+    list_where,
     local_path,
     shared,
 )
@@ -87,6 +88,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     else:
         options = _parser(words).parse_args(words)
     with ExitStack() as until_end:
+        until_end.enter_context(aim_advice(list_where(options)))
         code = _run(options, words, until_end)
         log.info("ends with exit code %d", code)
     return code

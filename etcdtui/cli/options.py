@@ -128,6 +128,13 @@ def local_path(word: str) -> Path:
     return Path(os.path.expanduser(word))
 
 
+def list_where(options: argparse.Namespace) -> tuple[str, ...]:
+    """The options that chose the cluster, for a command that is to reach the same one."""
+    given = vars(options)
+    names = (name for name in ("config", "cluster", "ssh", "kubeconfig", "context") if name in given)
+    return tuple(word for name in names for word in (f"--{name}", str(given[name])))
+
+
 def shared() -> Shared:
     where, json, events, metrics, keep = (Parser(add_help=False) for _ in range(5))
     group = where.add_argument_group("which cluster")

@@ -75,4 +75,4 @@ def _list(found: Sequence[Interruption], cluster: str, as_json: bool) -> None:
     for each in found:
         state = name_commands(clean(f"{each.sentence} {each.truth}", 4000))
         print(fitted(f"{each.id:<{wide}}  {state}", column=wide + 2))
-    print("Name the one to continue: etcdtui resume ID")
+    tell("Name the one to continue: etcdtui resume ID")

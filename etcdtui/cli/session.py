@@ -122,7 +122,7 @@ def run_to_end(
             fine |= set(console.needless)
         return SHORT if set(console.skipped) - fine or finished.left != procedure.left else GOOD
     if operations.may_go_on(procedure.id):
-        tell(f"etcdtui: continue it with etcdtui resume {procedure.id}", sys.stderr)
+        tell(f"etcdtui: continue it: etcdtui resume {procedure.id}", sys.stderr)
     return NONE
 
 

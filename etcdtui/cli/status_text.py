@@ -110,7 +110,7 @@ def as_lines(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, 
         if finding.alert:
             yield f"      Related alert: {finding.alert}"
     if any(DASHBOARD in step for step in steps):
-        yield "  The dashboard: run etcdtui without a command."
+        yield name_commands("  The dashboard: run etcdtui without a command.")
 
 
 def _member(view: ClusterView, row: MemberHealth) -> dict[str, Any]:

@@ -173,7 +173,7 @@ def test_a_full_disk_here_and_room_made_afterwards(ground: Ground) -> None:
     assert done.returncode == 2, done.stdout + done.stderr
     assert "File too large" in done.stdout and "Make room there and try again." in done.stdout
     run = ground.journal.runs("lab")[0]
-    assert f"etcdtui resume {run.id}" in done.stderr
+    assert f"etcdtui --config {ground.config} resume {run.id}" in done.stderr
     part = next(ground.here.rglob(f"*.db{PART}"))
     stamp = part.name[len("snapshot_") : -len(f".db{PART}")]
     assert part.stat().st_size == 6 * BLOCK and not ground.backup(stamp).proven
@@ -360,7 +360,8 @@ def test_killed_in_every_phase_and_started_again(ground: Ground, first: str) -> 
             mentioned = ground.etcdtui("backup", "--host", "nobody", "--json")
             assert mentioned.returncode == 64 and "There is no host nobody" in mentioned.stderr
             line = mentioned.stderr.splitlines()[0]
-            assert left.sentence.partition(" ago")[0][:-4] in line and f"etcdtui resume {run.id}" in line
+            assert left.sentence.partition(" ago")[0][:-4] in line
+            assert f"etcdtui --config {ground.config} resume {run.id}" in line
         words = ("resume", "--yes", "--json")
         for old in (ground.here).glob("*/*"):
             if stamp and stamp not in old.name:

@@ -69,8 +69,8 @@ def below_quota(world: StepContext) -> CheckResult:
     return CheckResult(
         False,
         f"Too little was freed: {full}. Delete what is needless, such as events: {how}. :space or etcdtui "
-        "space names what is largest. Then repair again (F, or etcdtui fix): only a new compaction frees the "
-        "deleted keys.",
+        "space names what is largest. Then repair again (F, or etcdtui fix NODE): only a new compaction "
+        "frees the deleted keys.",
         code=Refusal.DATABASE_FULL,
     )
 

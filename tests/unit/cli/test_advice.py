@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import ast
 import re
+import shlex
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from etcdtui.cli.advice import DASHBOARD, name_commands
-from etcdtui.cli.main import COMMANDS
+from etcdtui.cli.advice import DASHBOARD, aim_advice, name_commands
+from etcdtui.cli.main import COMMANDS, _parser, main
+from etcdtui.cli.options import list_where
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.ui.commands import find_name
 
@@ -93,6 +95,8 @@ def test_a_key_that_is_filled_into_a_sentence_becomes_a_command(key: WriteKey, r
         ("Abandon this run (:resume).", "Abandon this run (:resume in the dashboard)."),
         ("Start m2: F on its row (no data loss).", "Start m2: etcdtui fix NODE (no data loss)."),
         ("Repair m2 and m3: enter on each row.", "Repair m2 and m3: etcdtui diagnose."),
+        ("F: start etcd.", "Start etcd: etcdtui fix NODE"),
+        ("Stopped at “Mode: R”. :resume continues.", "Stopped at “Mode: R”. etcdtui resume continues."),
         ("enter: details", ""),
     ],
 )
@@ -101,7 +105,41 @@ def test_advice_keeps_its_meaning_and_its_node(written: str, printed: str) -> No
 
 
 @pytest.mark.parametrize(
-    "text", ["system:backups may not list /a/:space", "https://[::1]:2379 refuses", "chown -R core:core b"]
+    "text",
+    [
+        "system:backups may not list /a/:space",
+        "https://[::1]:2379 refuses",
+        "chown -R core:core b",
+        'its log: {"key":"a :space", "state": F}, state: F',
+        "    log: enter: details (R)",
+        "Last output: “state: X, see :help”.",
+    ],
 )
 def test_names_addresses_and_commands_stay_as_they_are(text: str) -> None:
     assert name_commands(text) == text
+
+
+@pytest.mark.parametrize(
+    "where",
+    [
+        ("--config", "/my clusters.toml", "--cluster", "west"),
+        ("--ssh", "core@m1"),
+        ("--kubeconfig", "k", "--context", "west"),
+    ],
+)
+@pytest.mark.parametrize(
+    "advice", ["F on m2: start etcd.", "enter: diagnose m2.", "b: take one.", "Go on: etcdtui resume run-1"]
+)
+def test_advised_command_reaches_the_cluster_that_was_asked(advice: str, where: tuple[str, ...]) -> None:
+    with aim_advice(where):
+        printed = name_commands(advice)
+        assert name_commands(printed) == printed
+    words = shlex.split(printed.partition(": etcdtui ")[2])
+    assert list_where(_parser(words).parse_args(words)) == where
+    assert where[0] not in name_commands(advice)
+
+
+def test_advice_of_a_command_carries_its_options(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["restore", "--cluster", "west"]) == 64
+    said = capsys.readouterr().err
+    assert "etcdtui --cluster west restore --dry-run" in said and "etcdtui --cluster west," in said

@@ -150,7 +150,7 @@ def test_a_kubeconfig_that_is_not_there_is_a_bad_argument(
 
 def test_without_a_terminal_the_dashboard_says_what_to_use(capsys: pytest.CaptureFixture[str]) -> None:
     assert run("--ssh", "core@masternode1") == 64
-    assert "etcdtui status" in capsys.readouterr().err
+    assert "etcdtui --ssh core@masternode1 status" in capsys.readouterr().err
 
 
 CONFIG = """
