@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from urllib.parse import urlsplit
 
-from etcdtui.cli.cluster import cluster_config, cluster_of
+from etcdtui.cli.cluster import cluster_of
 from etcdtui.config import clusters
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.config.user import configuration_file
@@ -17,6 +17,8 @@ from etcdtui.errors import ConfigError
 from etcdtui.monitoring import Cluster
 from etcdtui.text import clean
 from etcdtui.ui.ports import MenuEntry
+
+TUNNELS = ("localhost", "127.0.0.1", "::1")  # such a server may be any cluster
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,10 +33,12 @@ class Contexts:
 
     def __init__(self, options: argparse.Namespace, first: ClusterConfig) -> None:
         given = vars(options)
-        self._options, self._first = options, first
+        self._first = first
         self._read_only = bool(given.get("read_only"))
         self._file = given.get("config") or configuration_file()
         self._kubeconfig: str | None = given.get("kubeconfig")
+        from_file = os.path.exists(self._file) and not given.keys() & {"ssh", "kubeconfig", "context"}
+        self._first_server = None if from_file else _find_server(first)
         self.current = first.name
         self._prepared: dict[str, Cluster] = {}
 
@@ -90,12 +94,11 @@ class Contexts:
         return targets, problems
 
     def _configure_first(self) -> ClusterConfig:
-        """The current context may be another cluster by now, which must not open under the former name."""
+        """Its context may be another cluster by now, which must not open under the former name."""
         first = self._first
-        follows = first.kubeconfig is not None and not first.context and "config" not in vars(self._options)
-        if follows and cluster_config(self._options).name != first.name:
+        if self._first_server and _find_server(first) != self._first_server:
             raise ConfigError(
-                f"The kubeconfig's current context is no longer {first.name}.",
+                f"The kubeconfig's context is no longer that of {first.name}.",
                 "Choose its context by name: :ctx lists them.",
             )
         return first
@@ -106,16 +109,30 @@ class Contexts:
         host = urlsplit(servers[name]).hostname
         if not host:
             raise ConfigError(f"The context {clean(name, 80)} names no server.", "Log in again: oc login.")
-        for other, server in servers.items():
-            if server != servers[name] and urlsplit(server).hostname == host:
-                # A context's records go by the host name: it would get the other's hosts and backups.
-                raise ConfigError(
-                    f"Cannot tell {clean(name, 80)} from {clean(other, 80)}: both are at {clean(host)}.",
-                    "Give each a name in clusters.toml, with kubeconfig and context (:help configuration).",
-                )
         config = clusters.from_kubeconfig(self._kubeconfig, name).cluster(None)
-        guarded = any(one.read_only and _find_server(one) == servers[name] for one in configured)
+        same = [one for one in configured if _find_server(one) == servers[name]]
+        guarded = any(one.read_only for one in same)
+        known = next(filter(_is_pinned, same), None)
+        if known and host not in TUNNELS:  # its records, stores and colour, with this login
+            return replace(known, kubeconfig=config.kubeconfig, context=name, read_only=guarded)
+        # Records go by the name, which is the host's: it would get the other's hosts and backups.
+        rivals = [one.name for one in configured if one.name == config.name and one not in same]
+        rivals += [
+            other for other, url in servers.items() if url != servers[name] and urlsplit(url).hostname == host
+        ]
+        if rivals:
+            raise ConfigError(
+                f"Cannot open {clean(name, 80)}: it would share its records with {clean(rivals[0], 80)}.",
+                "Give it a name in clusters.toml, with kubeconfig and context (:help configuration).",
+            )
         return replace(config, read_only=guarded)
+
+
+def _is_pinned(config: ClusterConfig) -> bool:
+    """Whether its server stays the same when `oc` changes the current context."""
+    from etcdtui.config.kube_contexts import read_contexts
+
+    return bool(config.context) or len(set(read_contexts(config.kubeconfig).servers.values())) == 1
 
 
 def _find_server(config: ClusterConfig) -> str | None:

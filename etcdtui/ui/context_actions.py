@@ -40,7 +40,8 @@ class ContextActions(BaseApp):
             self.push_screen(MenuScreen("Switch cluster", ("NAME", "FROM"), *found), self.action_context)
 
     def _leave_for(self, name: str) -> None:
-        if not self._refuse_switch():  # a procedure may have started meanwhile
+        # Meanwhile the user may have quit, or started a procedure.
+        if self.return_code is None and not self._refuse_switch():
             self.next_context = name
             self.exit()
 

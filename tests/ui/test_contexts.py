@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import fakes
+import pytest
 from driving import driven
 
 from etcdtui.errors import ConfigError
@@ -20,13 +21,16 @@ class FakeContexts:
             raise ConfigError("There is no such cluster.")
 
 
-async def test_list_begins_on_the_open_cluster_and_enter_switches() -> None:
+async def test_list_begins_on_the_open_cluster_and_enter_switches(monkeypatch: pytest.MonkeyPatch) -> None:
     async with driven() as it:
+        left: list[str | None] = []
+        # Pilot may wait in vain for an app that a thread ends meanwhile.
+        monkeypatch.setattr(it.app, "exit", lambda: left.append(it.app.next_context))
         it.app.contexts = FakeContexts()
         await it.press("colon", *"ctx", "enter")
         await it.until(lambda: "▸ ● prod" in it.text and "[b]file" in it.text and "It is broken." in it.text)
         await it.press("k", "enter")
-        await it.until(lambda: it.app.next_context == "test")
+        await it.until(lambda: left == ["test"])
 
 
 async def test_cluster_that_cannot_be_opened_leaves_the_user_here() -> None:
@@ -47,3 +51,10 @@ async def test_switch_is_refused_while_a_procedure_runs() -> None:
         await it.press("escape", "colon", *"ctx test", "enter")
         await it.until(lambda: it.screen_name == "Notice")
         assert "Cannot switch" in it.text and it.app.next_context is None
+
+
+async def test_switch_that_is_ready_after_quitting_opens_nothing() -> None:
+    async with driven() as it:
+        it.app.exit()
+        it.app._leave_for("test")
+        assert it.app.next_context is None

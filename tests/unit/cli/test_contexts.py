@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -76,6 +77,38 @@ def test_context_of_a_read_only_cluster_is_read_only(home: Path) -> None:
     configure(home, f'[clusters.prod]\nkubeconfig = "{home}/kubeconfig"\nread_only = true\n')
     contexts = start()
     assert switch(contexts, "one").read_only and not switch(contexts, "two").read_only
+
+
+def test_context_of_a_configured_cluster_opens_that_with_its_own_login(home: Path) -> None:
+    write_kubeconfig(home / "other", {"admin": SERVERS["two"]}, current="admin")
+    configure(home, f'[clusters.prod]\nkubeconfig = "{home}/other"\ncolour = "red"\nhosts = ["a.invalid"]\n')
+    contexts = start()
+    prod = switch(contexts, "prod")
+    assert switch(contexts, "two") == replace(prod, kubeconfig="", context="two")
+    assert switch(contexts, "one").name == "one.invalid"
+
+
+@pytest.mark.parametrize(
+    ("server", "pin"), [(SERVERS["one"], ""), ("https://localhost:1", 'context = "one"')]
+)
+def test_context_gets_no_hosts_of_what_may_be_another_cluster(home: Path, server: str, pin: str) -> None:
+    write_kubeconfig(home / "kubeconfig", SERVERS | {"one": server})
+    configure(home, f'[clusters.prod]\nkubeconfig = "{home}/kubeconfig"\nhosts = ["a.invalid"]\n{pin}')
+    assert switch(start(), "one").hosts == ()
+
+
+def test_context_is_refused_if_another_cluster_has_the_name_of_its_records(home: Path) -> None:
+    configure(home, '[clusters."two.invalid"]\nhosts = ["a.invalid"]\n')
+    with pytest.raises(ConfigError):
+        start().prepare("two")
+
+
+def test_first_hosts_are_refused_with_the_api_of_another_cluster(home: Path) -> None:
+    contexts = start(ssh="core@a.invalid", kubeconfig=str(home / "kubeconfig"))
+    switch(contexts, "two")
+    write_kubeconfig(home / "kubeconfig", SERVERS, current="two")
+    with pytest.raises(ConfigError):
+        contexts.prepare("a.invalid")
 
 
 @pytest.mark.parametrize("name", ["tunnel-a", "tunnel-b", "serverless", "on", "unknown"])
