@@ -31,13 +31,13 @@ def open_for_backups(config: ClusterConfig, state: Path) -> Iterator[Callable[[]
     cluster.start()
     try:
         cluster.wait(_well, READY)
-        cluster.look_at_places(PLACES)
         yield partial(_back_up, cluster, state)
     finally:
         cluster.close()
 
 
 def _back_up(cluster: Cluster, state: Path) -> None:
+    cluster.look_at_places(PLACES)  # the view may still show the job of the one before
     made = Operations(cluster, state).plan(BackupRequest(second_node=False))
 
     def answer(event: Event) -> None:

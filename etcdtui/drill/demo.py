@@ -58,18 +58,26 @@ class Demo:
     """Context manager. The first backup ends before the screen opens, and the others follow behind it until
     the user does something."""
 
-    def __init__(self, lab: Lab, config: ClusterConfig, state: Path) -> None:
-        self._lab, self._config, self._state = lab, config, state
+    def __init__(
+        self, lab: Lab, config: ClusterConfig, state: Path, say: Callable[[str], None] = print
+    ) -> None:
+        self._lab, self._config, self._state, self._say = lab, config, state, say
         self._has_one, self._enough = threading.Event(), threading.Event()
         self._backups = threading.Thread(target=self._take_backups, name="demo-backups", daemon=True)
         self._show: Callable[[], None] = lambda: None
 
     def __enter__(self) -> Self:
         self._backups.start()
-        self._has_one.wait()
+        try:
+            self._has_one.wait()
+        except KeyboardInterrupt:  # else the backup would write into the lab's folder while that is removed
+            self.__exit__()
+            raise
         return self
 
     def __exit__(self, *_: object) -> None:
+        if self._backups.is_alive():
+            self._say("waiting for the backup to end")
         self.end_backups()
 
     def operate(self, cluster: Cluster) -> Operations:
@@ -99,11 +107,11 @@ class Demo:
             # A failed one is in the journal and the findings; the demo is worth seeing without it.
             with suppress(EtcdTuiError), open_for_backups(self._config, self._state) as back_up:
                 for _ in range(BACKUPS):
+                    if self._enough.is_set():
+                        break
                     back_up()
                     self._has_one.set()
                     self._show()
-                    if self._enough.is_set():
-                        break
         finally:
             self._has_one.set()
 
