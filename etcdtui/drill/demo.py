@@ -48,7 +48,7 @@ FAULTS = {
     "Slow down a disk": Fault("slow-disk", "5: graphs; enter on the member"),
     "Let a controller run away": Fault("runaway", ":space: what grows?"),
     "Fill the database": Fault("fill-database", "F on a member: free space"),
-    "Delete a namespace": Fault("delete-namespace", ":recover (healing does not)"),
+    "Delete a namespace": Fault("delete-namespace", "R: restore (healing does not)"),
     "Lose the quorum": Fault("quorum-loss", "R: is a restore needed?"),
 }
 MENU = tuple(MenuEntry(name, fault.then) for name, fault in FAULTS.items())
@@ -139,7 +139,9 @@ def find_in_lab(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]
 def find_in_demo(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
     """Nor is there advice on the speed of this machine. Warnings, as of the menu's slow disk, stay."""
     mild = {Code.DISK_LATENCY, Code.QUORUM_SLOW}
-    return _quieten(find_in_lab(view, health), mild, "This machine is slower than a control plane.")
+    under_way = (Code.UPLOAD_MISSING, Severity.ADVICE)  # of a backup that the demo is just taking
+    found = tuple(one for one in find_in_lab(view, health) if (one.code, one.severity) != under_way)
+    return _quieten(found, mild, "This machine is slower than a control plane.")
 
 
 def _quieten(found: tuple[Finding, ...], codes: set[Code], sentence: str) -> tuple[Finding, ...]:
