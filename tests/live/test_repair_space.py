@@ -131,7 +131,7 @@ def test_free_pages_are_given_back_the_leader_last(cluster: Watched, tmp_path: P
 @pytest.mark.parametrize("way", WAYS)
 def test_a_full_database_takes_writes_again(version: str, way: dict[str, str], tmp_path: Path) -> None:
     with Lab(etcd_dir=FOUND[version], keys=300, **way) as lab, watched(lab, tmp_path) as watch:
-        lab.do("fill-database")
+        lab.do("fill-database", timeout=300)
         lab.do("deny-pods")  # a genuine API cannot store one now
         seen = watch.until(lambda s: all(r.status and r.status.alarms for r in s.health.members))
         before = keys_of(watch)
@@ -169,7 +169,7 @@ def test_a_killed_end_of_the_alarm_is_gone_on_with(
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     with watched(lab, tmp_path) as watch:
-        lab.do("fill-database")
+        lab.do("fill-database", timeout=300)
         watch.until(lambda s: all(r.status and r.status.alarms for r in s.health.members))
         before = keys_of(watch)
         killed(lab, "fix", "masternode1", "--yes")

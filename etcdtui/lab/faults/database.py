@@ -16,7 +16,7 @@ MIB = 1 << 20
 CHURN = 48  # MiB written to the same few keys
 KEYS = 4
 _KEY = "/kubernetes.io/events/shop-production/restarted-{:02d}"
-_FILLS = 30.0  # seconds to reach the quota
+_FILLS = 30.0  # seconds in which no write succeeds
 _BACK = 45.0  # seconds for a member to return with another quota
 
 
@@ -39,7 +39,7 @@ def fill_database(lab: Supervisor) -> str:
     while turn < 3 * CHURN and time.monotonic() < end:
         try:
             _write(lab, turn)
-            turn += 1
+            turn, end = turn + 1, time.monotonic() + _FILLS
         except OSError as exc:
             if "database space exceeded" in str(exc):
                 return "The database has reached its quota."
