@@ -15,6 +15,7 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Choice, GateKind, StepState
+from etcdtui.refusals import Refusal
 from etcdtui.way_on import WayKind
 from tests.live.labs import Lab
 from tests.live.watched import Watched
@@ -50,6 +51,7 @@ class Repairing:
 
 def repair_of(cluster: Cluster, operations: Operations, name: str) -> Procedure:
     """The one that fits. While it has yet to be seen what ails the member, nobody may touch it."""
+    refusals: list[NotAllowed] = []
 
     def planned() -> Procedure | None:
         rows = judge(view := cluster.look_again(GIVE_UP)).members
@@ -57,12 +59,15 @@ def repair_of(cluster: Cluster, operations: Operations, name: str) -> Procedure:
         try:
             return operations.plan(RepairRequest(target), view) if target is not None else None
         except NotAllowed as refusal:
-            waits = refusal.way is not None and refusal.way.kind is WayKind.WAIT
-            if not (waits or "overloaded" in refusal.message or "no verdict" in refusal.message):
+            kind = refusal.way.kind if refusal.way is not None else None
+            # On a busy machine the member is slow for a while, and that is diagnosed first.
+            slow = refusal.code is Refusal.NO_REPAIR and kind not in (WayKind.REPLACE, WayKind.RESTORE)
+            if not (slow or kind is WayKind.WAIT or "overloaded" in refusal.message):
                 raise
+            refusals.append(refusal)
             return None
 
-    found = until(planned)
+    found = until(planned, lambda: refusals[-1:])
     assert found is not None
     return found
 
