@@ -153,7 +153,8 @@ def _blame_cpu(m: _Member) -> Diagnosis | None:
         because = (f"its control group reaches its CPU limit in {etcd.throttled:.0%} of the periods", *late)
         found = Diagnosis(Cause.SHORT_OF_CPU, what, because, Sure.CERTAIN)
         return replace(found, what=f"{what}: it has a CPU limit", step="Remove the CPU limit of etcd")
-    if m.host.steal >= STOLEN:
+    # Steal delays answers; it does not explain that none comes, as from a frozen process.
+    if m.host.steal >= STOLEN and (m.seen.lateness is not None or m.seen.metrics is not None):
         what = f"{what}: the hypervisor takes {m.host.steal:.0%}"
         step = "Reserve CPU for this virtual machine"
         return Diagnosis(Cause.SHORT_OF_CPU, what, (f"steal time {m.host.steal:.0%}", *late), step=step)

@@ -122,6 +122,11 @@ def test_member_with_one_trouble_gets_its_cause_and_culprit(member, cause, culpr
     assert examine(view, THIRD, Probe(NOW, took=1)).cause is cause
 
 
+def test_steal_is_not_blamed_for_a_member_that_gives_no_answer():
+    silent = replace(profile_member(lateness=None, steal=0.2, etcd=None), metrics=None)
+    assert not find_bottlenecks(add_profile(silent))
+
+
 def test_slow_flushes_of_a_late_process_name_both_rivals():
     view = add_profile(profile_member(fsync=0.08, lateness=0.06))
     found = find_bottlenecks(view)[THIRD]
