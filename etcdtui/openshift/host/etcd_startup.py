@@ -16,7 +16,8 @@ from etcdtui.model.cluster.probe import Startup
 _PORTS = "Waiting for ports"
 _DATABASE = "db file is flocked by another process, or taking too long"
 _DISCOVERY = ("#### ", "dataDir is present on ", "failed to create etcd client")
-_OF_ETCDCTL = re.compile(r'"logger":"(etcd-)?client"|retry_interceptor|clientv3')
+# Lines of etcdctl, and of etcd's peer port, which is open while it waits for its database.
+_NO_PROGRESS = re.compile(r'"logger":"(etcd-)?client"|retry_interceptor|clientv3|"rejected connection')
 _ITSELF = re.compile(r'member \\?"(https?://[^"\\ ]+)\\?" ')
 
 
@@ -29,7 +30,7 @@ def startup(lines: Sequence[str]) -> Startup:
             return Startup.DATABASE
         if line.startswith(_DISCOVERY):
             return Startup.MEMBERS
-        if line.startswith("+ exec ") or (line.startswith("{") and not _OF_ETCDCTL.search(line)):
+        if line.startswith("+ exec ") or (line.startswith("{") and not _NO_PROGRESS.search(line)):
             return Startup.OVER
     return Startup.OVER
 

@@ -42,7 +42,7 @@ if have crictl; then
       tr '\0' '\n' <"/proc/$pid/cmdline" | sed -n 's/^--initial-advertise-peer-urls=/url /p' | head -n 1
     fi
     { timeout -k 1 "$limit" crictl logs --tail "$tail" "$id" 2>&1; printf '\nlogged %s\n' $?; } |
-      grep -v -e 'ignoring common name' -e '"rejected connection".*"error":"EOF"' -e "^$(printf '\t')" \
+      grep -v -e 'ignoring common name' -e '"rejected connection.*"error":"EOF"' -e "^$(printf '\t')" \
         -e '^ *member={' -e '^ *target={' -e '^goroutine ' -e '^created by ' -e '^panic(' \
         -e '^[a-z][A-Za-z0-9_]*[./][^ ]*(' -e '^ *$' |
       tail -n "$((lines + 1))" | cut -c 1-1500 | sed '$!s/^/log /'

@@ -355,6 +355,16 @@ def test_an_etcd_that_waits_for_its_database_is_seen_until_it_has_it() -> None:
     assert startup((*waits, '{"level":"info","msg":"opened backend db","took":"12s"}')) is Startup.OVER
 
 
+@pytest.mark.parametrize("message", ["rejected connection", "rejected connection on peer endpoint"])
+@pytest.mark.parametrize(("error", "times"), [("EOF", 150), ("read: connection reset by peer", 2)])
+def test_wait_for_database_is_seen_after_rejected_connections(tmp_path, message, error, times):
+    """Its peer port is open by then, and other members give up on their connections to it."""
+    waits = '{"level":"info","msg":"db file is flocked by another process, or taking too long"}'
+    rejects = f'{{"level":"warn","msg":"{message}","remote-addr":"10.0.0.1:42806","error":"{error}"}}'
+    seen = _container_of(tmp_path, f"echo '{waits}'; yes '{rejects}' | head -n {times}")
+    assert seen.startup is Startup.DATABASE
+
+
 def test_a_log_that_was_not_read_to_its_end_says_nothing(tmp_path: Path) -> None:
     seen = _container_of(tmp_path, "echo 'panic: crc mismatch'; exec sleep 60")
     assert (seen.last_lines, seen.signatures) == ((), ())
