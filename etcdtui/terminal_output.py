@@ -67,6 +67,10 @@ def say(line: str, stream: TextIO | None = None, end: str = "\n") -> None:
         silence(out)
 
 
+def tell(sentence: str, stream: TextIO | None = None) -> None:
+    say(fitted(sentence, stream), stream)
+
+
 class Ticker:
     """A status line on a terminal that is overwritten, and permanent lines.
     Other streams get only the latter."""

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from etcdtui.cli.cluster import cluster_config, cluster_of
 from etcdtui.cli.options import BROKEN
 from etcdtui.errors import ConfigError
+from etcdtui.model.hints import name_command, word_hints
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
@@ -23,10 +24,17 @@ if TYPE_CHECKING:
 
 
 def run(options: argparse.Namespace) -> int:
-    """``etcdtui`` without a command. Each cluster gets an app of its own, so that nothing carries over."""
+    """``etcdtui`` without a command."""
     config = cluster_config(options)
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
-        raise ConfigError("The dashboard needs a terminal.", "Without one: etcdtui status, etcdtui journal.")
+        instead = f"Without one: {name_command('status')}, {name_command('journal')}."
+        raise ConfigError("The dashboard needs a terminal.", instead)
+    return _open_contexts(options, config)
+
+
+@word_hints(None)
+def _open_contexts(options: argparse.Namespace, config: ClusterConfig) -> int:
+    """Each cluster gets an app of its own, so that nothing carries over."""
     from etcdtui.cli.contexts import Contexts
     from etcdtui.config.user import state_directory
     from etcdtui.procedures.service import Operations
@@ -43,6 +51,7 @@ def run(options: argparse.Namespace) -> int:
         cluster = contexts.take(app.next_context)
 
 
+@word_hints(None)
 def open_dashboard(config: ClusterConfig, make_app: MakeApp, *, mouse: bool) -> int:
     """One cluster, without a way to others. Returns the exit code when the user quits."""
     return _exit_code(_run_app(cluster_of(config), make_app, mouse=mouse))

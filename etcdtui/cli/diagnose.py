@@ -8,10 +8,11 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from etcdtui.cli.advice import phrase
 from etcdtui.cli.cluster import cluster_config, cluster_of
 from etcdtui.cli.options import UNKNOWN, Commands, Shared
 from etcdtui.cli.session import GOOD, LONGEST, SETTLE, SHORT, await_sources, list_members, member_called
+from etcdtui.model.hints import name_command
+from etcdtui.terminal_output import fitted
 from etcdtui.text import clean, listed
 
 if TYPE_CHECKING:
@@ -65,7 +66,7 @@ def _run(options: argparse.Namespace) -> int:
         )
     else:
         for line in (line for one in found for line in _describe(view, one)):
-            print(phrase(clean(line, 1000)))
+            print(fitted(clean(line, 1000)))
     if any(one.ails and one.cause not in (Cause.ASKING, Cause.UNASKED) for one in found):
         return SHORT
     return UNKNOWN if any(one.ails or one.sure is Sure.UNSURE for one in found) else GOOD
@@ -85,7 +86,7 @@ def _doubt_unmeasured(view: ClusterView, seen: Examination) -> Examination:
 def _word_step(view: ClusterView, seen: Examination) -> str:
     from etcdtui.model.advice.next_step import advise_member
     from etcdtui.model.cluster.health import judge
-    from etcdtui.model.diagnosis.causes import BY_CLIENTS
+    from etcdtui.model.diagnosis.causes import BY_CLIENTS, word_step
     from etcdtui.way_on import WayKind
 
     health = judge(view)
@@ -93,10 +94,10 @@ def _word_step(view: ClusterView, seen: Examination) -> str:
     if row is None or not seen.ails:
         return ""
     if seen.cause in BY_CLIENTS and view.audit is None:
-        return "Name the account from the audit log: etcdtui diagnose --audit"
+        return word_step(seen.cause)
     way = advise_member(view, health, row)
     if way.kind is WayKind.REPAIR and (first := health.member(way.member_id or 0)) is row:
-        return f"{seen.step}. The plan: etcdtui fix {first.member.name} --dry-run"
+        return f"{seen.step}. The plan: {name_command('fix', first.member.label, '--dry-run')}"
     return way.sentence
 
 

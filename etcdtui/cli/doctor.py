@@ -11,11 +11,10 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from etcdtui.cli.advice import phrase
 from etcdtui.cli.cluster import cluster_config, cluster_of
 from etcdtui.cli.options import UNKNOWN, Commands, Shared, list_where
 from etcdtui.procedures.doctor.results import Result, State, choose_exit_code
-from etcdtui.terminal_output import Ticker
+from etcdtui.terminal_output import Ticker, fitted
 from etcdtui.text import clean, listed
 
 DETAILS = 3  # lines of details that a result shows
@@ -82,13 +81,13 @@ def format_results(cluster: str, results: Sequence[Result], hosts: Collection[st
         subject = f"All {len(hosts)} hosts" if everywhere else listed(result.subjects)
         sentence = clean(f"{subject}: {result.sentence}" if subject else result.sentence)
         head = f"{_SIGNS[result.state]} {result.topic:<10}"
-        yield head + phrase(_INDENT + sentence).removeprefix(_INDENT)
+        yield head + fitted(_INDENT + sentence).removeprefix(_INDENT)
         more = len(result.details) - DETAILS
         notes = [*result.details[:DETAILS], f"and {more} more: see --json" if more > 0 else ""]
-        yield from (phrase(_INDENT + clean(note)) for note in (*notes, result.cure) if note)
+        yield from (fitted(_INDENT + clean(note)) for note in (*notes, result.cure) if note)
         yield from (f"{_INDENT}  {clean(shlex.join(command), 4000)}" for command in result.commands)
         if result.blocked:
-            yield phrase(f"{_INDENT}So not checked: {', '.join(result.blocked)}.")
+            yield fitted(f"{_INDENT}So not checked: {', '.join(result.blocked)}.")
     counts = Counter(result.state for result in results)
     totals = ", ".join(f"{counts[state]} {word}" for state, word in _WORDS.items() if counts[state])
     yield f"\n{clean(cluster)}: {totals}."

@@ -19,6 +19,7 @@ from etcdtui.cli.options import Commands, Shared, local_path
 from etcdtui.errors import NotAllowed
 from etcdtui.local_files import Landing, taken
 from etcdtui.model.backups.contents import KeyName
+from etcdtui.model.hints import name_command
 from etcdtui.refusals import Refusal
 from etcdtui.stores.search import open_backup
 from etcdtui.terminal_output import say
@@ -149,7 +150,7 @@ def _list_notes(extract: _Extract, options: argparse.Namespace) -> Iterator[str]
         where = f" in the namespace {options.namespace}" if options.namespace else ""
         yield (
             f"This backup has no {options.what or 'object'}{where}. "
-            "etcdtui verify --contents lists its kinds and namespaces."
+            f"{name_command('verify --contents')} lists its kinds and namespaces."
         )
     if extract.documents and options.file:
         yield f"Wrote {counted(len(extract.documents), 'object')} to {options.file}."

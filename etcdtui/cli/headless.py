@@ -20,6 +20,7 @@ from dataclasses import dataclass, field, replace
 from typing import Protocol, TextIO
 
 from etcdtui.cli.run_lines import RunLines
+from etcdtui.model.hints import name_command
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.kinds import get_kind
@@ -27,8 +28,6 @@ from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
 from etcdtui.terminal_output import say
 
 SKIPPED = "it failed, and this run asks no questions"
-ON_SCREEN = "Only a person decides that: start etcdtui, and continue there."
-DEFRAG_ON_SCREEN = "Only a person decides that: start etcdtui, and type :defrag in the dashboard."
 
 
 class Running(Protocol):
@@ -67,8 +66,10 @@ class Console:
         """Called from the engine's thread."""
         if isinstance(event, Finished) and self._asked:
             # A run that was cancelled cannot be continued.
-            anew = self.procedure.kind == "defragment" and event.ending is Ending.CANCELLED
-            event = replace(event, sentence=f"{event.sentence} {DEFRAG_ON_SCREEN if anew else ON_SCREEN}")
+            restarts = self.procedure.kind == "defragment" and event.ending is Ending.CANCELLED
+            then = "type :defrag in the dashboard" if restarts else "continue there"
+            advice = f"Only a person decides that: start {name_command()}, and {then}."
+            event = replace(event, sentence=f"{event.sentence} {advice}")
         try:
             self._tell(event)
         finally:  # even if printing fails: otherwise the run would wait forever

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 
-from etcdtui.cli.advice import name_commands
 from etcdtui.cli.options import Commands, Shared
 from etcdtui.terminal_output import fitted
 
@@ -29,10 +28,8 @@ def _run(options: argparse.Namespace) -> int:
     journal = Journal(state_directory() / "journal")
     column = 0
     for line in lines(journal, options.id, cluster=vars(options).get("cluster"), as_json=options.json):
-        if options.json or " $ " in line or line.lstrip().startswith("|"):  # a command, or its output
+        if options.json or options.id:
             print(line)
-        elif options.id:
-            print(name_commands(line))
         else:
             column = column or max(0, line.find("WHAT"))
             print(fitted(line, column=column))

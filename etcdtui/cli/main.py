@@ -17,7 +17,6 @@ from itertools import groupby
 
 from etcdtui import __version__
 from etcdtui.cli import dashboard
-from etcdtui.cli.advice import aim_advice, offer_log, tell
 from etcdtui.cli.options import (
     BROKEN,
     COULD_NOT,
@@ -28,10 +27,12 @@ from etcdtui.cli.options import (
     add_log_option,
     list_where,
     local_path,
+    offer_log,
     shared,
 )
 from etcdtui.errors import AuthFailed, ConfigError, EtcdTuiError, TlsFailed, Unreachable
-from etcdtui.terminal_output import say, silence
+from etcdtui.model.hints import word_hints
+from etcdtui.terminal_output import say, silence, tell
 from etcdtui.text import clean
 
 UNREAD = 141  # the reader closed the pipe, as head does; shells report SIGPIPE with this code
@@ -88,7 +89,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     else:
         options = _parser(words).parse_args(words)
     with ExitStack() as until_end:
-        until_end.enter_context(aim_advice(list_where(options)))
+        until_end.enter_context(word_hints(list_where(options)))
         code = _run(options, words, until_end)
         log.info("ends with exit code %d", code)
     return code
@@ -107,7 +108,7 @@ def _run(options: argparse.Namespace, words: Sequence[str], until_end: ExitStack
     except EtcdTuiError as error:
         log.info("%s", error.message, exc_info=True)
         more = offer_log() if isinstance(error, Unreachable | AuthFailed | TlsFailed) else ""
-        tell(f"etcdtui: {clean(str(error), 4000)} {more}", sys.stderr)
+        tell(f"etcdtui: {clean(str(error), 4000)} {more}".rstrip(), sys.stderr)
         return USAGE if isinstance(error, ConfigError) else options.could_not
     except KeyboardInterrupt:
         return 130

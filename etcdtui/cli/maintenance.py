@@ -6,11 +6,11 @@ import argparse
 import json
 from typing import TYPE_CHECKING, Any
 
-from etcdtui.cli.advice import phrase
 from etcdtui.cli.cluster import cluster_config
 from etcdtui.cli.options import UNKNOWN, Commands, Shared
 from etcdtui.cli.session import DIAGNOSIS, GOOD, PLACES, SHORT, member_called, opened
 from etcdtui.errors import NotAllowed
+from etcdtui.terminal_output import fitted
 from etcdtui.text import clean
 
 if TYPE_CHECKING:
@@ -55,7 +55,7 @@ def _say(sentence: str, as_json: bool, *, allowed: bool, reasons: list[dict[str,
     if as_json:
         print(json.dumps({"allowed": allowed, "sentence": sentence, "reasons": reasons}, indent=2))
         return
-    print(phrase(clean(sentence, 2000)))
+    print(fitted(clean(sentence, 2000)))
     for reason in reasons:
         sign = {"ok": "●", "warning": "▲"}.get(reason["weight"], "✗")
-        print(phrase(f"  {sign} {clean(reason['sentence'], 2000)}"))
+        print(fitted(f"  {sign} {clean(reason['sentence'], 2000)}"))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import logging
 import os
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -126,6 +127,12 @@ class Shared:
 def local_path(word: str) -> Path:
     """A local path. Expands ``~`` even if the shell does not, as in ``--config=~/x``."""
     return Path(os.path.expanduser(word))
+
+
+def offer_log() -> str:
+    """For a failed connection; empty while a log is written."""
+    logged = logging.getLogger("etcdtui").isEnabledFor(logging.INFO)
+    return "" if logged else "To record each attempt to connect, add --log-file PATH."
 
 
 def list_where(options: argparse.Namespace) -> tuple[str, ...]:

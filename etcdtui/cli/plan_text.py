@@ -6,7 +6,7 @@ import json
 import shlex
 from typing import TYPE_CHECKING
 
-from etcdtui.cli.advice import phrase
+from etcdtui.terminal_output import fitted
 from etcdtui.text import clean
 
 if TYPE_CHECKING:
@@ -20,11 +20,11 @@ def show(procedure: Procedure, *, as_json: bool) -> None:
         return
     print(clean(procedure.title))
     if procedure.warning:
-        print(phrase(f"  ▲ {clean(procedure.warning, 2000)}"))
+        print(fitted(f"  ▲ {clean(procedure.warning, 2000)}"))
     for label, value in procedure.summary:
-        print(phrase(f"  {clean(label)}: {clean(value, 2000)}"))
+        print(fitted(f"  {clean(label)}: {clean(value, 2000)}"))
     for reason in procedure.reasons:
-        print(phrase(f"  {clean(reason, 2000)}"))
+        print(fitted(f"  {clean(reason, 2000)}"))
     number, phase = 0, ""
     for step in procedure.steps:
         if not step.phase or step.phase != phase:

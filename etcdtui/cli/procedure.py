@@ -8,12 +8,12 @@ import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from etcdtui.cli.advice import phrase, tell
 from etcdtui.cli.cluster import cluster_config
 from etcdtui.cli.options import Commands, Shared
 from etcdtui.cli.plan_text import show
 from etcdtui.cli.session import GOOD, NONE, SHORT, member_called, opened, print_refusal, run_to_end
 from etcdtui.errors import NotAllowed, NothingToDo
+from etcdtui.terminal_output import fitted, tell
 from etcdtui.text import clean
 
 if TYPE_CHECKING:
@@ -118,4 +118,4 @@ def _nothing_to_do(told: NothingToDo, as_json: bool) -> None:
     if as_json:
         print(json.dumps({"event": "finished", "procedure": "", "ending": "done", "sentence": told.message}))
     else:
-        print(phrase(clean(str(told), 4000)))
+        print(fitted(clean(str(told), 4000)))

@@ -7,11 +7,11 @@ import sys
 from typing import TYPE_CHECKING
 
 from etcdtui.cli import procedure
-from etcdtui.cli.advice import tell
 from etcdtui.cli.cluster import cluster_config
 from etcdtui.cli.options import Commands, Shared
 from etcdtui.cli.session import PLACES
 from etcdtui.errors import ConfigError
+from etcdtui.terminal_output import tell
 
 if TYPE_CHECKING:
     from etcdtui.monitoring import Cluster

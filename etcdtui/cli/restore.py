@@ -8,11 +8,13 @@ import os
 import sys
 from typing import TYPE_CHECKING, Any
 
-from etcdtui.cli.advice import phrase, tell
 from etcdtui.cli.cluster import cluster_config
 from etcdtui.cli.options import Commands, Shared
 from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
+from etcdtui.model.hints import name_command
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.refusals import Refusal
+from etcdtui.terminal_output import fitted, tell
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
@@ -51,7 +53,7 @@ def _run(options: argparse.Namespace) -> int:
     if not options.dry_run:
         raise ConfigError(
             "A restore runs on the screen only: it asks for decisions.",
-            "Run etcdtui, and type :restore there. To see the plan: etcdtui restore --dry-run",
+            f"Run {name_command()}, and type :restore there. To see the plan: {WriteKey.RESTORE}",
         )
     if options.quorum and options.backup:
         raise ConfigError(
@@ -122,7 +124,7 @@ def _print(advice: Advice, made: Procedure, *, steps: bool) -> None:
 
     lines = whole(made, advice) if steps else (*advice_lines(advice), TextLine(), *plan_lines(made))
     for line in lines:
-        print(line.line if line.sort is LineKind.COMMAND else phrase(line.line))
+        print(line.line if line.sort is LineKind.COMMAND else fitted(line.line))
     if not steps:
         print("\nEvery step with its command: --steps")
 
@@ -141,7 +143,7 @@ def _refused(advice: Advice, refusal: NotAllowed, as_json: bool) -> None:
         print(json.dumps(told, indent=2))
         return
     for line in (*advice_lines(advice), TextLine(), *refused_lines(refusal)):
-        print(phrase(line.line))
+        print(fitted(line.line))
 
 
 def _advice_json(advice: Advice) -> dict[str, Any]:

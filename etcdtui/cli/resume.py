@@ -7,12 +7,12 @@ import json
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from etcdtui.cli.advice import name_commands, tell
 from etcdtui.cli.cluster import cluster_config
 from etcdtui.cli.options import Commands, Shared
 from etcdtui.cli.session import GOOD, NONE, opened, print_refusal, run_to_end
 from etcdtui.errors import NotAllowed
-from etcdtui.terminal_output import fitted
+from etcdtui.model.hints import name_command
+from etcdtui.terminal_output import fitted, tell
 from etcdtui.text import clean
 
 if TYPE_CHECKING:
@@ -73,6 +73,6 @@ def _list(found: Sequence[Interruption], cluster: str, as_json: bool) -> None:
     wide = max(len(each.id) for each in found)
     print(f"{'ID':<{wide}}  STATE")
     for each in found:
-        state = name_commands(clean(f"{each.sentence} {each.truth}", 4000))
+        state = clean(f"{each.sentence} {each.truth}", 4000).rstrip()
         print(fitted(f"{each.id:<{wide}}  {state}", column=wide + 2))
-    tell("Name the one to continue: etcdtui resume ID")
+    tell(f"Name the one to continue: {name_command('resume ID')}")

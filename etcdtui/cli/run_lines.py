@@ -9,7 +9,6 @@ from __future__ import annotations
 import shlex
 from typing import TextIO
 
-from etcdtui.cli.advice import name_commands
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.kinds import get_kind
@@ -111,7 +110,7 @@ class RunLines:
         return f"{shorten(_label('running', title), len(figures) + 2)}  {figures}"
 
     def _say(self, word: str, sentence: str) -> None:
-        self._ticker.stay(_label(word, name_commands(clean(sentence, 4000))))
+        self._ticker.stay(_label(word, clean(sentence, 4000)))
 
 
 def _label(word: str, text: str) -> str:

@@ -9,10 +9,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from etcdtui.cli.advice import offer_log, phrase, tell
 from etcdtui.cli.cluster import cluster_of
+from etcdtui.cli.options import offer_log
 from etcdtui.errors import ConfigError, NotAllowed
+from etcdtui.model.hints import name_command
 from etcdtui.refusals import Refusal
+from etcdtui.terminal_output import fitted, tell
 from etcdtui.text import clean, listed
 
 if TYPE_CHECKING:
@@ -83,7 +85,7 @@ def list_members(view: ClusterView) -> tuple[Member, ...]:
         )
     raise NotAllowed(
         "The members are not known now.",
-        advise_access(view) or "See why: etcdtui status",
+        advise_access(view) or f"See why: {name_command('status')}",
         code=Refusal.STALE_DATA,
     )
 
@@ -102,7 +104,8 @@ def member_called(view: ClusterView, node: str) -> Member:
             return m
     known = listed(sorted(m.label for m in members))
     raise ConfigError(
-        f"No member is called {clean(node)}; known are {known}.", "Name the node, as etcdtui status shows it."
+        f"No member is called {clean(node)}; known are {known}.",
+        f"Name the node, as {name_command('status')} shows it.",
     )
 
 
@@ -122,7 +125,7 @@ def run_to_end(
             fine |= set(console.needless)
         return SHORT if set(console.skipped) - fine or finished.left != procedure.left else GOOD
     if operations.may_go_on(procedure.id):
-        tell(f"etcdtui: continue it: etcdtui resume {procedure.id}", sys.stderr)
+        tell(f"etcdtui: continue it: {name_command('resume', procedure.id)}", sys.stderr)
     return NONE
 
 
@@ -137,7 +140,7 @@ def print_refusal(refusal: NotAllowed, as_json: bool) -> None:
         )
     else:
         more = offer_log() if refusal.code in _UNCONNECTED else ""
-        print(phrase(f"refused   {clean(str(refusal), 4000)} {more}"))
+        print(fitted(f"refused   {clean(str(refusal), 4000)} {more}".rstrip()))
 
 
 def check_names(kind: str, asked: Iterable[str], names: Sequence[str]) -> None:

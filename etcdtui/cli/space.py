@@ -10,7 +10,6 @@ from collections.abc import Iterator
 from dataclasses import asdict
 from typing import Any
 
-from etcdtui.cli.advice import phrase
 from etcdtui.cli.cluster import backup_folders, cluster_config
 from etcdtui.cli.options import Commands, Shared
 from etcdtui.cli.session import STORES, opened
@@ -20,7 +19,7 @@ from etcdtui.monitoring.readiness import places_listed
 from etcdtui.procedures.backup.inspect import ReadProgress
 from etcdtui.procedures.space import add_growth, add_growth_since_last_backup, measure_file, report_cluster
 from etcdtui.stores.search import open_backup
-from etcdtui.terminal_output import Ticker, draw_bar, is_terminal
+from etcdtui.terminal_output import Ticker, draw_bar, fitted, is_terminal
 from etcdtui.text import clean
 
 ROWS = 10  # of each table
@@ -87,11 +86,11 @@ def _measure_backup(what: str, options: argparse.Namespace, look: ReadProgress) 
 def as_lines(report: SpaceReport) -> Iterator[str]:
     yield clean(report.source, 4000)
     for label, value in report.list_totals():
-        yield phrase(f"  {label:<15}{value}")
+        yield fitted(f"  {label:<15}{value}")
     if report.deletions:
         yield f"\n{DELETE}:"
     for deletion in report.deletions:
-        yield phrase(f"  {deletion.sentence}")
+        yield fitted(f"  {deletion.sentence}")
         if deletion.command:
             yield f"    {deletion.command}"
     for table in report.list_tables(ROWS):

@@ -7,9 +7,8 @@ import json
 import sys
 from dataclasses import replace
 
-from etcdtui.cli.advice import offer_log
 from etcdtui.cli.cluster import cluster_config, cluster_of
-from etcdtui.cli.options import UNKNOWN, Commands, Shared
+from etcdtui.cli.options import UNKNOWN, Commands, Shared, offer_log
 from etcdtui.cli.session import DIAGNOSIS, LONGEST, STORES, await_sources
 from etcdtui.terminal_output import fitted
 from etcdtui.text import clean

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from typing import Any
 
 from etcdtui import text
-from etcdtui.cli.advice import DASHBOARD, name_commands
 from etcdtui.model.backups.locations import Backup, LocationView
 from etcdtui.model.cluster.backup_inventory import foreign_to, last_proven
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
@@ -84,7 +83,7 @@ def as_lines(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, 
     else:
         voters = f"{count} healthy, {tolerance(view, quorum)}"
     yield f"{text.clean(view.name)}: {headline(health, findings)[0]}, {voters}"
-    yield f"  {name_commands(text.clean(health.sentence))}"
+    yield f"  {text.clean(health.sentence)}"
     in_pods = [text.clean(host.name, 60) for host in view.hosts if _seen_in_pod(host)]
     if in_pods:
         yield f"  Reached through the API alone: {text.listed(in_pods)}."
@@ -100,17 +99,14 @@ def as_lines(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, 
             f"{status.version if status else '–':<8} {text.size(status.db_size if status else None):>6} "
             f"{_milliseconds(row)}"
         )
-    steps = [name_commands(text.clean(finding.next_step)) for finding in findings]
-    for finding, step in zip(findings, steps, strict=True):
-        yield f"  {SIGNS[finding.severity]} {name_commands(text.clean(finding.sentence))}"
-        if step:
-            yield f"      → {step}"
+    for finding in findings:
+        yield f"  {SIGNS[finding.severity]} {text.clean(finding.sentence)}"
+        if finding.next_step:
+            yield f"      → {text.clean(finding.next_step, 2000)}"
         if finding.evidence:
-            yield f"      {name_commands(text.clean(finding.evidence, 2000))}"
+            yield f"      {text.clean(finding.evidence, 2000)}"
         if finding.alert:
             yield f"      Related alert: {finding.alert}"
-    if any(DASHBOARD in step for step in steps):
-        yield name_commands("  The dashboard: run etcdtui without a command.")
 
 
 def _member(view: ClusterView, row: MemberHealth) -> dict[str, Any]:

@@ -21,6 +21,7 @@ from etcdtui.etcd.snapshot.space import measure_space
 from etcdtui.etcd.snapshot_stream import REQUEST, decode_snapshot
 from etcdtui.local_files import faults
 from etcdtui.model.cluster.view import ClusterView, EndpointView, Transport
+from etcdtui.model.hints import name_command
 from etcdtui.model.space import Space
 from etcdtui.monitoring.gateway_connection import open_pipe
 from etcdtui.monitoring.hosts.query_host import QueryHost
@@ -41,7 +42,7 @@ def measure_live(
     query_host: QueryHost, view: ClusterView, progress: Progress, cancelled: Callable[[], bool]
 ) -> Space:
     """Raises NotAllowed, Cancelled, LocalFault, and the errors of the connection to etcd."""
-    instead = "Measure a backup instead: etcdtui space BACKUP"
+    instead = f"Measure a backup instead: {name_command('space BACKUP')}"
     with _hold_snapshot(query_host, view, progress, cancelled, instead) as path:
         return measure_space(path, partial(progress, KEYS), cancelled)
 

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from etcdtui.errors import NotAllowed, UnexpectedOutput
+from etcdtui.model.hints import pick
 from etcdtui.openshift import releases as eras
 from etcdtui.openshift.host.host_scripts import COROSYNC
 from etcdtui.openshift.host.printed_values import by_word
@@ -78,7 +79,8 @@ def parse_report(output: str) -> HostReport:
     """Parse the output. Raises UnexpectedOutput."""
     lines = output.split("\n")
     if lines[0] != "etcdtui restore" or "end" not in lines:
-        raise UnexpectedOutput("What the host reported for the restore is incomplete. Refresh (r).")
+        again = pick("Refresh (r)", "Run the command again")
+        raise UnexpectedOutput(f"What the host reported for the restore is incomplete. {again}.")
     sections = by_word(lines[1:])
     disks = {}
     for line in sections.get("disk", []):

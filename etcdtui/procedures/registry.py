@@ -10,6 +10,7 @@ from typing import Any, get_type_hints
 import msgspec
 
 from etcdtui.errors import ConfigError, NotAllowed
+from etcdtui.model.hints import name_command
 from etcdtui.procedures.engine.debug_pods import add_debug_pods
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.journal.migration import migrate_parameters
@@ -45,7 +46,7 @@ def rebuild(run: RunRecord) -> Procedure:
     except _DAMAGED as exc:
         raise NotAllowed(
             f"The record of “{run.title}” is damaged: {exc}.",
-            f"Abandon it, and check on the hosts what it ran: etcdtui journal {run.id}",
+            f"Abandon it, and check on the hosts what it ran: {name_command('journal', run.id)}",
             code=Refusal.UNREADABLE_RECORD,
         ) from exc
 

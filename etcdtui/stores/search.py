@@ -16,6 +16,7 @@ from etcdtui.local_files import PART, faults
 from etcdtui.model.backups.file_names import AGE, manifest_name
 from etcdtui.model.backups.host_files import BackupSet, FoundFile, join, stamp_of
 from etcdtui.model.backups.manifest import SUFFIX
+from etcdtui.model.hints import name_command
 from etcdtui.refusals import Refusal
 from etcdtui.text import clean, grouped
 
@@ -70,8 +71,8 @@ class Found:
             stamp = STAMP.search(self.file)
             return NotAllowed(
                 f"{path} is encrypted: what it holds cannot be found out from it.",
-                f"etcdtui fetch {stamp[0] if stamp else 'STAMP'} brings the backup from its store to this "
-                "machine, opens it and proves it. Or decrypt it with age -d.",
+                f"{name_command('fetch', stamp[0] if stamp else 'STAMP')} brings the backup from its store "
+                "to this machine, opens it and proves it. Or decrypt it with age -d.",
                 code=Refusal.ENCRYPTED,
             )
         if self.archive and self.shown != self.folder:
@@ -117,8 +118,8 @@ def find(what: str, folders: Callable[[], Sequence[Path]]) -> list[Found]:
     if STAMP.fullmatch(what):
         raise ConfigError(
             f"The files of {what} are not on this machine.",
-            f"Where etcdtui backups lists it in a store, etcdtui fetch {what} copies and verifies it; "
-            "on a host, b in its details on the screen does.",
+            f"Where {name_command('backups')} lists it in a store, {name_command('fetch', what)} copies and "
+            "verifies it; on a host, b in its details in the dashboard does.",
         )
     raise none_in(what)
 
@@ -127,7 +128,8 @@ def none_in(what: str) -> ConfigError:
     return ConfigError(
         f"{clean(what) or 'An empty name'} is no file, no folder with a backup, and no backup on this "
         "machine.",
-        "Name a snapshot file, the folder of a backup, or its time stamp as etcdtui backups shows it.",
+        "Name a snapshot file, the folder of a backup, or its time stamp as "
+        f"{name_command('backups')} shows it.",
     )
 
 

@@ -9,7 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.cli import headless
 from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.risks import list_disturbances
 from etcdtui.model.cluster.health import Level
@@ -184,7 +183,7 @@ def test_node_whose_update_is_stuck_is_repaired_by_typing_but_not_by_yes(
         cluster.until(lambda s: not s.member(M3).votes and bool(list_disturbances(s.view, M3)))
         argv = [sys.executable, "-m", "etcdtui", "fix", M3, "--yes", "--config", str(lab.config)]
         done = subprocess.run(argv, capture_output=True, text=True, timeout=GIVE_UP, check=False)
-        on_screen = headless.ON_SCREEN.replace("etcdtui", f"etcdtui --config {lab.config}")
+        on_screen = f"Only a person decides that: start etcdtui --config {lab.config}, and continue there."
         assert done.returncode == 2 and on_screen in done.stdout, done.stdout + done.stderr
         made = repair_of(cluster.cluster, Operations(cluster.cluster, tmp_path), M3)
         assert [risk.key for risk in made.decided.accept] == [Refusal.UPDATE_RUNNING]

@@ -13,6 +13,7 @@ from driving import driven
 
 from etcdtui.manual.pages import page
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.hints import ReadKey
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.ui import bindings
 from etcdtui.ui.commands import COMMANDS
@@ -34,7 +35,7 @@ def sentences() -> Iterator[str]:
 def test_keys_and_commands_in_findings_and_advice_exist() -> None:
     shown = [*bindings.DASHBOARD, *bindings.MEMBERS, *bindings.BACKUPS]
     keys = {key for one in shown for key in bindings.shown(one).split()} | {"enter"}
-    texts = list(sentences())
+    texts = [*sentences(), *(f"({key})" for key in ReadKey)]
     named = {key for text in texts for key in KEY.findall(text)}
     typed = {command for text in texts for command in COMMAND.findall(text)}
     assert {"m", "enter"} <= named <= keys

@@ -9,7 +9,6 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from etcdtui.cli.advice import tell
 from etcdtui.cli.cluster import cluster_config
 from etcdtui.cli.options import UNKNOWN, Commands, Shared
 from etcdtui.cli.session import (
@@ -24,7 +23,8 @@ from etcdtui.cli.session import (
     run_to_end,
 )
 from etcdtui.errors import ConfigError, NotAllowed
-from etcdtui.terminal_output import fitted
+from etcdtui.model.hints import name_command
+from etcdtui.terminal_output import fitted, tell
 
 if TYPE_CHECKING:
     from etcdtui.cli.backup import prometheus
@@ -214,5 +214,5 @@ def _mention(operations: Operations) -> None:
     """Remind of an interrupted run before a new one starts."""
     left = operations.interrupted(look=False)
     if left:
-        more = f" {len(left) - 1} more: etcdtui resume." if len(left) > 1 else ""
-        tell(f"etcdtui: {left[0].sentence} Go on: etcdtui resume {left[0].id}{more}", sys.stderr)
+        more = f" {len(left) - 1} more: {name_command('resume')}." if len(left) > 1 else ""
+        tell(f"etcdtui: {left[0].sentence} Go on: {name_command('resume', left[0].id)}{more}", sys.stderr)

@@ -15,11 +15,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from etcdtui.cli.advice import tell
 from etcdtui.cli.cluster import backup_folders, cluster_config
 from etcdtui.cli.options import Commands, Shared, local_path
 from etcdtui.errors import Cancelled, ConfigError, EtcdTuiError
-from etcdtui.terminal_output import say
+from etcdtui.model.hints import name_command
+from etcdtui.terminal_output import say, tell
 from etcdtui.text import clean, listed
 
 if TYPE_CHECKING:
@@ -153,7 +153,7 @@ def last(folders: Sequence[Path], cluster: str) -> Path:
         raise ConfigError(
             f"There is no verified backup{f' of {cluster}' if cluster else ''} on this machine"
             f"{f', in {listed([str(folder) for folder in folders])}' if folders else ''}.",
-            "Take one with etcdtui backup, or name a file.",
+            f"Take one with {name_command('backup')}, or name a file.",
         )
     return max(proven, key=lambda each: (each[0].taken, each[1].name))[1]
 

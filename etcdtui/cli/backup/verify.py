@@ -12,13 +12,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from etcdtui.cli.advice import phrase
 from etcdtui.cli.backup import verify_text
 from etcdtui.cli.backup.verify_text import Verified
 from etcdtui.cli.cluster import backup_folders, cluster_config
 from etcdtui.cli.options import Commands, Shared
 from etcdtui.errors import EtcdTuiError
-from etcdtui.terminal_output import Ticker, draw_bar, is_terminal
+from etcdtui.terminal_output import Ticker, draw_bar, fitted, is_terminal
 from etcdtui.text import clean, size
 
 if TYPE_CHECKING:
@@ -107,7 +106,7 @@ def verify(
         for each in _verified(named, Path(what).name == named.file, prove):
             results.append(each)
             if not as_json:
-                print(*map(phrase, verify_text.lines(each)), sep="\n", flush=True)
+                print(*map(fitted, verify_text.lines(each)), sep="\n", flush=True)
     if not results:
         raise none_in(what)
     outcomes, whole = [each.good for each in results], verify_text.sum_up(results)

@@ -11,6 +11,7 @@ from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberStat
 from etcdtui.model.cluster.member_state import LAGGING
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import FRESH_ETCDCTL, ClusterView
+from etcdtui.model.hints import name_diagnosis, name_page
 from etcdtui.refusals import Refusal
 from etcdtui.text import clean, grouped, size
 
@@ -83,7 +84,7 @@ def _list_obstacles(
     if view.members.current(view.now, FRESH_ETCDCTL) is None:
         yield Refusal.STALE_DATA, "the member list is not known now. Try again when it is shown."
     # A replacement writes to the API, and so would wait for the end of the alarm.
-    last = " If it is lost, free space by hand: :help maintenance" if out_of_space else ""
+    last = f" If it is lost, free space by hand: {name_page('maintenance')}" if out_of_space else ""
     for one in health.members:
         name = one.member.label
         if one.member.learner:
@@ -94,7 +95,10 @@ def _list_obstacles(
             yield Refusal.STALE_DATA, f"how far {name} is behind the leader is not known. Try again."
         elif one.lag > LAGGING:
             behind = f"{name} is {grouped(one.lag)} entries behind the leader."
-            yield Refusal.QUORUM_AT_RISK, f"{behind} Wait for it, or diagnose it: enter on its row."
+            yield (
+                Refusal.QUORUM_AT_RISK,
+                f"{behind} Wait for it, or diagnose it: {name_diagnosis('its row')}.",
+            )
     if not leads and row.role == "leader" and len(health.members) > 1:
         yield (
             Refusal.MEMBER_LEADS,

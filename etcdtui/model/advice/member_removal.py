@@ -15,6 +15,7 @@ from etcdtui.model.cluster.health import Level, MemberHealth, MemberState, in_wo
 from etcdtui.model.cluster.quorum import CheckResult, may_remove, quorum_of, without
 from etcdtui.model.cluster.surplus_member import surplus
 from etcdtui.model.cluster.view import ClusterView, Transport
+from etcdtui.model.hints import name_diagnosis, pick
 from etcdtui.model.members import Member
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.refusals import Refusal
@@ -64,7 +65,7 @@ def mark_verdict(
     hindrance = _hindrance(view, rows, now)
     if hindrance:
         restore = WriteKey.RESTORE.shown(view.read_only)
-        back_first = f"Bring the quorum back first: enter on a failed member, or {restore}."
+        back_first = f"Bring the quorum back first: {name_diagnosis('a failed member')}, or {restore}."
         if hindrance == NO_QUORUM:
             return refused(hindrance, back_first, Refusal.NO_QUORUM)
         return refused(hindrance, code=Refusal.READ_ONLY if view.read_only else Refusal.STALE_DATA)
@@ -86,7 +87,11 @@ def mark_verdict(
         beside = f" Also failed: {failed}." if failed else ""
         why = _lost(members, voting, target) + (f" ({failed})" if failed else "")
         short = f"Cannot remove {name}: {why}."
-        hint = f"Repair {listed([r.member.label for r in others])} first: enter on its row." if others else ""
+        hint = (
+            f"Repair {listed([r.member.label for r in others])} first: {name_diagnosis('its row')}."
+            if others
+            else ""
+        )
         return Removal(
             False, f"{verdict.reason}{beside}", code=verdict.code, short=short, sums=told, hint=hint
         )
@@ -188,7 +193,7 @@ def _hindrance(view: ClusterView, rows: tuple[MemberHealth, ...], now: float | N
     ages = [listed_age]
     ages += [seen for r in rows if r.votes and r.endpoint and (seen := r.endpoint.reads.age(at)) is not None]
     if max(ages) > STALE:
-        return f"the data shown is {age(max(ages))} old, refresh first (r)"
+        return f"the data shown is {age(max(ages))} old, refresh first{pick(' (r)', '')}"
     return ""
 
 

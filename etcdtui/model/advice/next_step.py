@@ -14,22 +14,18 @@ from etcdtui.model.cluster.quorum import may_remove
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.report import Advice, Cause, Examination, get_diagnosis
-from etcdtui.model.write_keys import WriteKey
+from etcdtui.model.hints import advise_diagnosis, name_page, pick
+from etcdtui.model.write_keys import WriteKey, advise_repair
 from etcdtui.way_on import WayKind, WayOn
 
 NEW_CERTIFICATE = (
     "Make a certificate with the cluster's own authority, and put it where the manifest names it."
 )
 STOP_FIRST = "Stop its etcd before you replace it: move etcd-pod.yaml out of /etc/kubernetes/manifests."
-CORRUPT_FIRST = "Stop its etcd, disarm the alarm CORRUPT, then replace it: :help replace"
 
 _PASSING = frozenset({Cause.ASKING, Cause.STARTING, Cause.UNLISTED, Cause.CATCHING_UP, Cause.DEFRAGMENTING})
 _RENEWED = frozenset({Cause.EXPIRED, Cause.UNTRUSTED, Cause.MISNAMED, Cause.EXPIRES})  # by the etcd operator
 _LEAVES = (Advice.REPLACE, Advice.REMOVE)
-_BY_HAND = {
-    **dict.fromkeys(_RENEWED, NEW_CERTIFICATE),
-    Cause.QUOTA: "Free space by hand on the members that run: :help maintenance",
-}
 
 
 def advise_member(view: ClusterView, health: ClusterHealth, row: MemberHealth) -> WayOn:
@@ -66,7 +62,8 @@ def _advise_in_order(
     if seen is None:
         return _advise_diagnosis(row)
     if health.level is not Level.NO_QUORUM and _is_called_corrupt(health, row):
-        return WayOn(WayKind.BY_HAND, CORRUPT_FIRST, row.member.id)
+        step = f"Stop its etcd, disarm the alarm CORRUPT, then replace it: {name_page('replace')}"
+        return WayOn(WayKind.BY_HAND, step, row.member.id)
     earlier = _list_earlier(view, health, row, seen)
     if not earlier:
         return _advise_alone(view, health, row, seen)
@@ -75,7 +72,10 @@ def _advise_in_order(
             way := _advise_in_order(view, health, other, (*waiting, row.member.id))
         ):
             return way
-    return WayOn(WayKind.BY_HAND, _BY_HAND[seen.cause], row.member.id) if seen.cause in _BY_HAND else None
+    if seen.cause is Cause.QUOTA:
+        step = f"Free space by hand on the members that run: {name_page('maintenance')}"
+        return WayOn(WayKind.BY_HAND, step, row.member.id)
+    return WayOn(WayKind.BY_HAND, NEW_CERTIFICATE, row.member.id) if seen.cause in _RENEWED else None
 
 
 def _is_called_corrupt(health: ClusterHealth, row: MemberHealth) -> bool:
@@ -113,7 +113,7 @@ def _advise_alone(view: ClusterView, health: ClusterHealth, row: MemberHealth, s
     member = row.member.id
     if seen.repairable:
         goal = f"{seen.step[:1].lower()}{seen.step[1:]}"
-        return WayOn(WayKind.REPAIR, WriteKey.REPAIR.to(goal, view.read_only, on=seen.name), member)
+        return WayOn(WayKind.REPAIR, advise_repair(goal, view.read_only, seen.name), member)
     step = f"{seen.step}: {seen.command}" if seen.command else f"{seen.step}."
     task = WayOn(WayKind.WAIT if seen.cause in _PASSING else WayKind.BY_HAND, step, member)
     if health.level is Level.NO_QUORUM and (seen.advice in _LEAVES or seen.cause is Cause.NO_QUORUM):
@@ -122,8 +122,8 @@ def _advise_alone(view: ClusterView, health: ClusterHealth, row: MemberHealth, s
         return task
     if row.current:
         return replace(task, sentence=f"{step} {STOP_FIRST}")
-    keys = f"{WriteKey.MARK.key} on its row, then {WriteKey.REPLACE_MARKED.key}"
-    key = WriteKey.REPLACE.by_hand if view.read_only else keys
+    mark = pick(f"{WriteKey.MARK.key} on its row, then", f"{WriteKey.MARK.command} and")
+    key = name_page("replace") if view.read_only else f"{mark} {WriteKey.REPLACE_MARKED}"
     return WayOn(WayKind.REPLACE, f"{seen.step}: {key}", member)
 
 
@@ -145,4 +145,4 @@ def _advise_without_quorum(view: ClusterView, health: ClusterHealth, row: Member
 
 
 def _advise_diagnosis(row: MemberHealth) -> WayOn:
-    return WayOn(WayKind.DIAGNOSE, f"enter: diagnose {row.member.label}.", row.member.id)
+    return WayOn(WayKind.DIAGNOSE, advise_diagnosis(row.member.label), row.member.id)

@@ -13,7 +13,8 @@ from etcdtui.model.cluster.topology import keeper
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import DIES_OF_DATA, Cause
 from etcdtui.model.diagnosis.report import get_diagnosis
-from etcdtui.model.write_keys import WriteKey
+from etcdtui.model.hints import ReadKey, name_diagnosis, pick
+from etcdtui.model.write_keys import WriteKey, name_repair
 from etcdtui.text import listed
 from etcdtui.way_on import WayKind, WayOn
 
@@ -111,8 +112,8 @@ def advise_recovery(view: ClusterView, health: ClusterHealth) -> WayOn:
         return WayOn(WayKind.RESTORE, f"Too few members can return. Restore: {restore}")
     if found.prospect <= Prospect.WAITS:
         first = found.select(Prospect.WAITS) or found.select(Prospect.ANSWERS)
-        sentence = f"enter on each member: diagnose it. Else restore: {restore}"
-        return WayOn(WayKind.DIAGNOSE, sentence, first[0].member.id)
+        step = pick("enter on each member: diagnose it", f"See why: {ReadKey.DIAGNOSE}")
+        return WayOn(WayKind.DIAGNOSE, f"{step}. Else restore: {restore}", first[0].member.id)
     rows = [row for prospect, row in found.voters if Prospect.STOPPED <= prospect <= found.prospect]
     missing = found.count_missing(Prospect.STOPPED)
     startable = [row for row in rows if is_startable(view, row)]
@@ -120,13 +121,13 @@ def advise_recovery(view: ClusterView, health: ClusterHealth) -> WayOn:
     if found.prospect is Prospect.AWAY:
         kind, step = WayKind.BY_HAND, f"Bring back {name_some(rows, missing)} (no data loss)"
     elif found.prospect is Prospect.STOPPED and len(startable) >= missing:
-        key = WriteKey.REPAIR.shown(view.read_only)
+        key = name_repair(where, view.read_only)
         kind, step = (
             WayKind.REPAIR,
-            f"Start etcd on {name_some(startable, missing)}: {key} on {where} (no data loss)",
+            f"Start etcd on {name_some(startable, missing)}: {key} (no data loss)",
         )
     else:
-        kind, step = WayKind.DIAGNOSE, f"Repair etcd on {name_some(rows, missing)}: enter on {where}"
+        kind, step = WayKind.DIAGNOSE, f"Repair etcd on {name_some(rows, missing)}: {name_diagnosis(where)}"
     return WayOn(kind, f"{step}. Else restore: {restore}", rows[0].member.id)
 
 

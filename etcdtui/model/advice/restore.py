@@ -21,7 +21,8 @@ from etcdtui.model.cluster.surplus_member import surplus
 from etcdtui.model.cluster.topology import keeper
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.model.diagnosis.report import get_diagnosis
-from etcdtui.model.write_keys import WriteKey
+from etcdtui.model.hints import name_command
+from etcdtui.model.write_keys import advise_repair
 from etcdtui.text import listed
 from etcdtui.way_on import WayKind
 
@@ -62,11 +63,9 @@ class Alternative:
         return f"{self.title}. {self.reason}".rstrip()
 
 
-RECOVER_DELETED: Final = Alternative(
-    "If something was deleted, recover only that",
-    "Nothing else changes: etcdtui recover BACKUP -n NAMESPACE",
-    AlternativeKind.RECOVER,
-)
+def offer_recovery() -> Alternative:
+    reason = f"Nothing else changes: {name_command('recover BACKUP -n NAMESPACE')}"
+    return Alternative("If something was deleted, recover only that", reason, AlternativeKind.RECOVER)
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,10 +145,10 @@ def _answer(
     unwell = [row for row in health.members if not row.well and not row.member.learner]
     ways = [_advise_repair(view, health, row) for row in unwell if not is_only_full(row)]
     if full := [row for row in unwell if is_only_full(row)]:
-        how = WriteKey.REPAIR.to(f"end the alarm {NOSPACE}", view.read_only, on=full[0].member.label)
+        how = advise_repair(f"end the alarm {NOSPACE}", view.read_only, full[0].member.label)
         ways.append(Alternative("Free space in the database", how))
     if any(one.comparable for one in gaps):
-        ways.append(RECOVER_DELETED)
+        ways.append(offer_recovery())
     return Need.NO, f"{state}. {_would_lose(view, gaps)}", tuple(ways)
 
 

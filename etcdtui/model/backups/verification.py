@@ -8,6 +8,7 @@ from enum import StrEnum
 from typing import Final
 
 from etcdtui.model.cluster_version import ClusterVersion
+from etcdtui.model.hints import name_command
 from etcdtui.model.members import Member
 from etcdtui.model.revision_bump import in_revisions
 from etcdtui.text import counted, grouped, listed
@@ -189,8 +190,9 @@ class Proof:
                 what, then = "or a snapshot that lost its digest", "If it is a copy, it"
             return (
                 f"{self.name} is a copy of etcd's database file, {what}: its structure is intact, but no "
-                f"digest proves its values. {then} can be restored: by etcdtui restore --dry-run --backup "
-                "FILE, or outside OpenShift by etcdutl snapshot restore --skip-hash-check."
+                f"digest proves its values. {then} can be restored: by "
+                f"{name_command('restore --dry-run --backup FILE')}, "
+                "or outside OpenShift by etcdutl snapshot restore --skip-hash-check."
             )
         return bad_verdict(self.name, self.checks)
 

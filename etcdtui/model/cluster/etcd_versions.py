@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
+from etcdtui.model.hints import ReadKey
+
 _VERSION = re.compile(r"v?(\d{1,4})\.(\d{1,4})\.(\d{1,4})(?:[-+].*)?\Z")
 Version = tuple[int, int, int]
 
@@ -48,7 +50,7 @@ _DEFECTS = (
     _Defect(
         _minors("3.5.3"),
         "data inconsistency after a member is killed under load",
-        "Upgrade to 3.5.6 or newer now, then compare members: :hashes",
+        "Upgrade to 3.5.6 or newer now, then compare members: {hashes}",
         "#13766",
     ),
     _Defect(
@@ -229,7 +231,7 @@ def defragmentation_defect(version: str) -> Landmine | None:
 
 
 def _landmine(defect: _Defect) -> Landmine:
-    return Landmine(defect.summary, defect.advice, defect.issue)
+    return Landmine(defect.summary, defect.advice.format(hashes=ReadKey.HASHES), defect.issue)
 
 
 def _concerns(defect: _Defect, version: str) -> bool:

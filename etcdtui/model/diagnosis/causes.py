@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from etcdtui.model.hints import ReadKey, name_key, pick
+
 
 class Sure(StrEnum):
     """Certainty of a diagnosis."""
@@ -102,7 +104,7 @@ class Cause(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Treatment:
-    """Treatment of a cause. ``step``: the next safe step, starting with a verb.
+    """Treatment of a cause. ``step``: the next safe step, starting with a verb; see ``word_step``.
 
     ``command`` performs it or shows what it needs, ready to copy, to run on the member's host unless
     ``anywhere``. {id}, {container}, {disk} and {secret} are replaced by the member's values.
@@ -120,14 +122,16 @@ _MACHINE, _CRASH = Case.MACHINE, Case.CRASH_LOOP
 # takes more than a command.
 _NEW_SECRET = "oc delete secret -n openshift-etcd {secret}"
 _NEW_ONE = "Have a new one issued. Do not replace the member"
-_AUDIT = "Name the account from the audit log: a in its diagnosis"
+_AUDIT = "Name the account from the audit log: {audit}"
 DIAGNOSE_AGAIN = "Diagnose it again while it is slow. Do not remove the member"
 START_KUBELET = "sudo systemctl start kubelet"
 START_WITHOUT_API = "Start the kubelet over SSH or its console"
 
 TREATMENTS: dict[Cause, Treatment] = {
     Cause.NOTHING: Treatment(Advice.LEAVE, "No action needed"),
-    Cause.UNKNOWN: Treatment(Advice.LEAVE, "Read its log (l), then diagnose again (r). Do not remove it"),
+    Cause.UNKNOWN: Treatment(
+        Advice.LEAVE, "Read its log ({logs}), then diagnose again{again}. Do not remove it"
+    ),
     Cause.ASKING: Treatment(Advice.WAIT, "Wait: a busy host answers late"),
     Cause.UNASKED: Treatment(Advice.LEAVE, "Repair the access to a host first: SSH, or the API"),
     Cause.GONE: Treatment(Advice.LEAVE, "Compare the member list with what you expect"),
@@ -162,7 +166,7 @@ TREATMENTS: dict[Cause, Treatment] = {
     ),
     Cause.KUBELET_STOPPED: Treatment(Advice.REPAIR, "Start the kubelet", START_KUBELET),
     Cause.CRASH_LOOP: Treatment(
-        Advice.REPLACE, "Read its log (l). If that shows no repair, replace the member", case=_CRASH
+        Advice.REPLACE, "Read its log ({logs}). If that shows no repair, replace the member", case=_CRASH
     ),
     Cause.FROZEN: Treatment(
         Advice.RESTART, "Stop its container, the kubelet restarts it", "sudo crictl stop {container}"
@@ -182,7 +186,7 @@ TREATMENTS: dict[Cause, Treatment] = {
         Advice.REPAIR, "Free memory there. Do not replace the member", "ps -eo rss,comm --sort=-rss | head"
     ),
     Cause.DIVERGED: Treatment(
-        Advice.REPLACE, "Compare all members (:hashes), then replace the one that differs", case=_CRASH
+        Advice.REPLACE, "Compare all members ({hashes}), then replace the one that differs", case=_CRASH
     ),
     Cause.REMOVED: Treatment(Advice.REPLACE, "Replace the member: it has to be added again", case=_CRASH),
     Cause.MISCONFIGURED: Treatment(
@@ -229,12 +233,23 @@ TREATMENTS: dict[Cause, Treatment] = {
     Cause.SLOW_NETWORK: Treatment(Advice.REPAIR, "Check the network between the hosts"),
     Cause.LARGE_READS: Treatment(Advice.REPAIR, _AUDIT),
     Cause.WRITE_LOAD: Treatment(Advice.REPAIR, _AUDIT),
-    Cause.COMPACTING: Treatment(Advice.WAIT, "Wait: it ends by itself. :space shows what is rewritten most"),
+    Cause.COMPACTING: Treatment(Advice.WAIT, "Wait: it ends by itself. {space} shows what is rewritten most"),
     Cause.WAITS: Treatment(Advice.LEAVE, "Diagnose the slow member first"),
     Cause.SLOW: Treatment(Advice.REPAIR, "Check whether its machine is paused or moved. Do not remove it"),
-    Cause.BUSY: Treatment(Advice.WAIT, "Wait, then diagnose again (r). Do not restart etcd"),
+    Cause.BUSY: Treatment(Advice.WAIT, "Wait, then diagnose again{again}. Do not restart etcd"),
     Cause.QUOTA: Treatment(Advice.REPAIR, "Compact, defragment, then disarm the alarm"),
 }
+
+
+def word_step(cause: Cause) -> str:
+    """The usual step, with its keys or commands."""
+    return TREATMENTS[cause].step.format(
+        logs=ReadKey.LOGS,
+        hashes=ReadKey.HASHES,
+        space=ReadKey.SPACE,
+        again=pick(" (r)", ""),
+        audit=name_key("a in its diagnosis", "diagnose --audit"),
+    )
 
 
 REPAIRED_HERE = frozenset(

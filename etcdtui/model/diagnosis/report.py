@@ -24,11 +24,13 @@ from etcdtui.model.diagnosis.causes import (
     Diagnosis,
     Sure,
     capitalize,
+    word_step,
 )
 from etcdtui.model.diagnosis.early_rules import drifting_clock
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.layers import Layer, Outcome, layers_of
 from etcdtui.model.diagnosis.next_leader import find_quick_heir
+from etcdtui.model.hints import name_key
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.text import clean, listed
 
@@ -104,9 +106,7 @@ def examine(view: ClusterView, member_id: int, probe: Probe) -> Examination:
     if row is None:
         name = f"{member_id:x}"
         gone = Diagnosis(Cause.GONE, f"{name} is not in the member list", sure=Sure.CERTAIN)
-        return Examination(
-            name, (), gone.cause, gone.sure, gone.what, Advice.LEAVE, TREATMENTS[gone.cause].step
-        )
+        return Examination(name, (), gone.cause, gone.sure, gone.what, Advice.LEAVE, word_step(gone.cause))
     evidence = Evidence(view, health, row, probe)
     found = diagnose(evidence)
     if not probe.complete and found.by_silence:
@@ -171,12 +171,13 @@ def _examination(e: Evidence, found: Diagnosis) -> Examination:
     if case is Case.MACHINE and e.probe.machine is not None and e.probe.machine.bare_metal:
         case = Case.BARE_METAL
     command = _command(e, usual.command if found.command is None else found.command)
-    step = found.step or usual.step
+    step = found.step or word_step(found.cause)
     if advice is Advice.REPLACE and e.health.level is Level.NO_QUORUM:
         restore = WriteKey.RESTORE.shown(e.view.read_only)
         step = f"Without a quorum it cannot be replaced. Start another member, or restore: {restore}"
         if found.cause is Cause.CRASH_LOOP:
-            step = f"Read its log (l in its diagnosis). If that shows no repair, restore: {restore}"
+            logs = name_key("l in its diagnosis", ":logs")
+            step = f"Read its log ({logs}). If that shows no repair, restore: {restore}"
     return Examination(
         e.name,
         layers_of(e),

@@ -16,6 +16,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.findings.host_backups import none_found, take_one
+from etcdtui.model.hints import name_command, pick
 from etcdtui.model.write_keys import WriteKey
 
 SENDING = 900.0  # seconds after its verification in which a backup may still be uploading
@@ -96,7 +97,7 @@ def unlisted(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Severity.WARNING,
             f"Backups {_in(seen.place)} cannot be listed.",
             f"{text.clean(problem.message)} {since}".strip(),
-            text.clean(problem.hint) or "r: try again now.",
+            text.clean(problem.hint) or pick("r: try again now.", "Run the command again."),
             text.clean(seen.place.label),
         )
 
@@ -147,7 +148,7 @@ def damaged(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"{'its manifest' if len(odd) == 1 else 'their manifests'} {_in(seen.place)}.",
                 " ".join(_oddity(p) for p in odd[:NAMED])
                 + (f" And {len(odd) - NAMED} more." * (len(odd) > NAMED)),
-                "Do not restore from it before it is verified: etcdtui verify",
+                f"Do not restore from it before it is verified: {name_command('verify')}",
                 label,
             )
     dirty = _dirty(IdentityKey(view.known_backups))

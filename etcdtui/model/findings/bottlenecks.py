@@ -8,11 +8,12 @@ from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.slowness import get_metrics, has_slow_flushes
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
-from etcdtui.model.diagnosis.causes import BY_CLIENTS, TREATMENTS, Cause, Diagnosis, Sure, capitalize
+from etcdtui.model.diagnosis.causes import BY_CLIENTS, Cause, Diagnosis, Sure, capitalize, word_step
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Rule, Severity, bottleneck_key, member_key
 from etcdtui.model.findings.performance import choose_alert
+from etcdtui.model.hints import name_command, pick
 
 _CODES = {
     Cause.SLOW_DISK: Code.DISK_SLOW,
@@ -37,9 +38,10 @@ def report_bottlenecks(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
         # A victim yields to its culprit, and of two with the same trouble the second to the first.
         earlier = rows if seen.cause is Cause.WAITS else rows[: rows.index(row)]
         causes = [bottleneck_key(one.member) for one in earlier if one.member.label in blamed]
-        step = seen.step or TREATMENTS[seen.cause].step
+        step = seen.step or word_step(seen.cause)
         if seen.cause in BY_CLIENTS and not seen.step:
-            step = f"enter: diagnose {name}, then a names the account"
+            audit = name_command("diagnose --audit", name)
+            step = pick(f"enter: diagnose {name}, then a names the account", f"Name the account: {audit}")
         yield Finding(
             _CODES.get(seen.cause, Code.MEMBER_SLOW),
             bottleneck_key(row.member),

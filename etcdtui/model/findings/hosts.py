@@ -31,9 +31,10 @@ from etcdtui.model.findings.finding import (
     only_leaderless,
 )
 from etcdtui.model.findings.members import HOST_DOWN
+from etcdtui.model.hints import advise_diagnosis, pick
 from etcdtui.model.members import Member
 from etcdtui.model.problems import ACCESS, Fault
-from etcdtui.model.write_keys import WriteKey
+from etcdtui.model.write_keys import advise_repair
 
 EXACTLY = 600.0  # clock differences up to this many seconds are shown in seconds
 KEY_FAULTS = frozenset({Fault.HOST_KEY, Fault.OTHER_HOST})  # each host key needs its own decision
@@ -118,7 +119,7 @@ def _none_reached(view: ClusterView) -> Finding | None:
         Severity.WARNING,
         f"No host is reachable over SSH ({problems[0].fault}).",
         " ".join(text.clean(problem.message) for problem in problems),
-        "Check this machine's network and VPN." if off else problems[0].hint or "enter: details",
+        "Check this machine's network and VPN." if off else problems[0].hint or pick("enter: details", ""),
     )
 
 
@@ -145,7 +146,7 @@ def _unreachable(view: ClusterView, health: ClusterHealth, host: HostView) -> Fi
         Severity.CRITICAL if problem.fault in KEY_FAULTS else Severity.WARNING,
         f"{host.name}: not reachable {host.reach.by} ({problem.fault}).",
         problem.message + since,
-        problem.hint or "enter: details",
+        problem.hint or pick("enter: details", ""),
         host.name,
         problem.host_key,
         effect_of=(*by_api, *(causes if problem.fault in HOST_DOWN else ())),
@@ -154,7 +155,7 @@ def _unreachable(view: ClusterView, health: ClusterHealth, host: HostView) -> Fi
 
 def _repair(view: ClusterView, members: Sequence[Member], goal: str, otherwise: str) -> str:
     """The key that repairs it, where a member is on this host."""
-    return WriteKey.REPAIR.to(goal, view.read_only, on=members[0].label) if members else otherwise
+    return advise_repair(goal, view.read_only, members[0].label) if members else otherwise
 
 
 def _disks(
@@ -296,7 +297,7 @@ def _expiry(
     dates = [f"{datetime.fromtimestamp(one.not_after, UTC):%Y-%m-%d %H:%M} UTC" for one in ends]
     each = ", ".join(f"{name} {date}" for name, date in zip(names, dates, strict=True))
     own = [member for member in members if any(secret_of(one, member.name) for one in ends)]
-    diagnose = f"enter: diagnose {members[0].label}." if members else ""
+    diagnose = advise_diagnosis(members[0].label) if members else ""
     check = "Check the operator: oc describe clusteroperator etcd"
     return Finding(
         Code.CERTIFICATE_EXPIRED if expired else Code.CERTIFICATE_EXPIRES,

@@ -63,7 +63,10 @@ def _next_step(lock: Lock, read_only: bool) -> str:
     if lock.way_on is WriteKey.UNDO_RESTORE:
         return f"Undo it ({lock.way_on.shown(read_only)}), or restore again: the lock passes on."
     if lock.way_on is not None:
-        return f"Continue or abandon it ({lock.way_on.shown(read_only)})."
+        go_on, abandon = lock.way_on.shown(read_only), WriteKey.ABANDON.shown(read_only)
+        if go_on == abandon:
+            return f"Continue or abandon it ({go_on})."
+        return f"Continue it ({go_on}), or abandon it ({abandon})."
     if lock.over:
         return "Nothing to do: the lock passes to your next procedure."
     if lock.stale:

@@ -15,8 +15,9 @@ from etcdtui.model.diagnosis.report import Cause, get_diagnosis
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Rule, Severity, member_key, only_leaderless
+from etcdtui.model.hints import ReadKey, advise_diagnosis, name_page, pick
 from etcdtui.model.problems import Fault
-from etcdtui.model.write_keys import WriteKey
+from etcdtui.model.write_keys import advise_repair
 from etcdtui.way_on import WayKind, WayOn
 
 HOST_DOWN = frozenset({Fault.SILENT, Fault.UNREACHABLE, Fault.REFUSED, Fault.KUBELET, Fault.NO_POD})
@@ -54,7 +55,8 @@ def failed(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
 
 def _word_step(health: ClusterHealth, row: MemberHealth, way: WayOn) -> str:
     if way.kind is WayKind.DIAGNOSE and row.member.learner and not row.member.started:
-        return "Start it, or remove it if no node is joining. enter: diagnose it."
+        diagnose = pick("enter: diagnose it.", advise_diagnosis(row.member.label))
+        return f"Start it, or remove it if no node is joining. {diagnose}"
     if health.level is Level.NO_QUORUM and way.member_id != row.member.id:
         return ""  # the finding about the quorum says it
     at_limit = health.level is Level.DEGRADED and not health.quorum.tolerance and health.quorum.voters > 1
@@ -104,7 +106,8 @@ def alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     if "NOSPACE" in kinds:
         full = next(row for row in health.members if row.current and row.status and row.status.alarms)
         goal = "free space (compact, defragment, disarm the alarm)"
-        way = WayOn(WayKind.REPAIR, WriteKey.REPAIR.to(goal, view.read_only, on="a member"), full.member.id)
+        step = advise_repair(goal, view.read_only, full.member.label, row="a member")
+        way = WayOn(WayKind.REPAIR, step, full.member.id)
         yield Finding(
             Code.ALARM_NOSPACE,
             "alarm-nospace",
@@ -126,7 +129,7 @@ def alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             "Alarm CORRUPT: members hold different data.",
             f"{f'It names {text.listed(named)}. ' if named else ''}Take a snapshot of every member before a "
             "repair.",
-            ":hashes shows which member differs. Then: :help replace",
+            f"{ReadKey.HASHES} shows which member differs. Then: {name_page('replace')}",
             cause=Cause.DIVERGED,
         )
     for row in health.members:
@@ -139,7 +142,7 @@ def alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 Severity.WARNING,
                 f"{row.member.label} reports: {text.clean(others[0])}",
                 " ".join(map(text.clean, others[1:])),
-                f"enter: diagnose {row.member.label}.",
+                advise_diagnosis(row.member.label),
                 row.member.label,
                 member_id=row.member.id,
             )

@@ -30,6 +30,7 @@ from etcdtui.model.findings.finding import (
     member_key,
     slow_key,
 )
+from etcdtui.model.hints import ReadKey, advise_diagnosis
 from etcdtui.model.members import DiskMetrics
 from etcdtui.model.write_keys import WriteKey
 
@@ -59,7 +60,7 @@ def slow_reads(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 Severity.WARNING,
                 f"{name} is slow: a local read takes {median} ms.",
                 f"Median; a few ms are normal.{why}",
-                f"enter: diagnose {name}. Do not remove it, it votes.",
+                advise_diagnosis(name, "Do not remove it, it votes."),
                 name,
                 member_id=row.member.id,
                 effect_of=(bottleneck_key(row.member), *((SLOW_DISK,) if flushes and not starved else ())),
@@ -124,7 +125,7 @@ def slow_disks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"{scale.name[0].upper()}{scale.name[1:]} p99 above {scale.advice * 1000:.0f} ms: {where}.",
                 f"{slow} ms. etcd advises less than {scale.advice * 1000:.0f}; the alert is at "
                 f"{scale.alert * 1000:.0f}.",
-                f"enter: diagnose {worst.member.label}.",
+                advise_diagnosis(worst.member.label),
                 member_id=worst.member.id,
                 effect_of=(bottleneck_key(worst.member),),
             )
@@ -146,13 +147,13 @@ def _alarm(slow: Sequence[tuple[MemberHealth, DiskMetrics]], *, shared: bool) ->
     if len(slow) == 1:
         sentence = f"{name}: slow {'disk' if disk else 'flushes'}, {scale.name} p99 {worst} ms."
         evidence = f"{_measured(slow[0][1])}. {window} Take no backup from this member."
-        step = f"enter: diagnose {name}. Do not remove it, it votes."
+        step = advise_diagnosis(name, "Do not remove it, it votes.")
     else:
         names = text.listed([one.member.label for one, _ in slow])
         sentence = f"Slow {'disks' if disk else 'flushes'} (up to {worst} ms): {names}."
         each = "; ".join(f"{one.member.label}: {_measured(metrics)}" for one, metrics in slow)
         evidence = f"{each}. {window}{' Check the storage that they share.' if shared else ''}"
-        step = f"enter: diagnose {name}, the slowest. Remove no member."
+        step = advise_diagnosis(name, "It is the slowest. Remove no member.")
     return Finding(
         Code.DISK_SLOW,
         SLOW_DISK,
@@ -209,7 +210,7 @@ def sizes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"{name}: database at {size / quota:.0%} of its quota "
                 f"({text.size(size)} of {text.size(quota)}).",
                 f"{text.size(used)} of it is in use. At the quota etcd accepts no writes (alarm NOSPACE).",
-                ":space shows what fills it. Free unused pages: "
+                f"{ReadKey.SPACE} shows what fills it. Free unused pages: "
                 f"{WriteKey.DEFRAGMENTATION.shown(view.read_only)}",
                 name,
                 effect_of=("alarm-nospace",),
@@ -254,7 +255,7 @@ def grows(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         Severity.WARNING,
         f"The database grows {pace}.",
         f"{text.size(largest)} of {text.size(quota)}; by {source}.",
-        ":space shows what fills it. At the quota etcd accepts no writes.",
+        f"{ReadKey.SPACE} shows what fills it. At the quota etcd accepts no writes.",
         effect_of=("alarm-nospace", f"quota-{row.member.hex_id}"),
         alert=Alert.GROWTH,
     )

@@ -13,6 +13,7 @@ from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import NO_NETWORK, Finding, Rule, Severity, failed_members, member_key
+from etcdtui.model.hints import advise_diagnosis, pick
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.write_keys import WriteKey
 
@@ -60,7 +61,7 @@ def operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 Severity.WARNING,
                 f"Operator {name} is {'degraded' if operator.degraded else 'not available'}.",
                 text.clean(operator.message),
-                f"enter: its message. More: oc describe clusteroperator {name}",
+                f"{pick('enter: its message. ', '')}More: oc describe clusteroperator {name}",
                 operator.name,
                 effect_of=_behind_operator(facts, health, operator.name),
             )
@@ -143,7 +144,7 @@ def nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Severity.WARNING,
             "Member list and control plane nodes do not match.",
             " ".join(told),
-            "Normal while a member is being replaced. enter: which ones",
+            f"Normal while a member is being replaced.{pick(' enter: which ones', '')}",
             effect_of=("voters",) if not extra else (),
         )
     for node in facts.nodes:
@@ -155,7 +156,7 @@ def nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 Severity.WARNING,
                 f"Node {text.clean(node.name)} is not Ready.",
                 text.clean(node.reason),
-                f"enter: diagnose {member.label}." if member else "enter: the reason",
+                advise_diagnosis(member.label) if member else pick("enter: the reason", ""),
                 node.name,
                 member_id=member.id if member else None,
                 effect_of=(member_key(member),) if member else ("voters",),
@@ -190,7 +191,7 @@ def nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"Pod {text.clean(pod.name)}: {text.clean(pod.waiting)}, "
                 f"{text.counted(pod.restarts, 'restart')}.",
                 f"{pod.ready} of {pod.containers} containers ready.",
-                f"enter: diagnose {member.label}." if member else "",
+                advise_diagnosis(member.label) if member else "",
                 pod.node,
                 member_id=member.id if member else None,
                 effect_of=(member_key(member),) if member else (),
@@ -208,7 +209,8 @@ def _refusal(problem: Problem) -> str:
 
 def _still_works(view: ClusterView) -> str:
     ssh = any(host.reach is Reach.SSH for host in view.hosts)
-    return f"enter: details.{' Everything over SSH works without it.' if ssh else ''}"
+    works = "Everything over SSH works without it." if ssh else ""
+    return f"{pick('enter: details.', '')} {works}".strip()
 
 
 def _without_api(view: ClusterView) -> str:

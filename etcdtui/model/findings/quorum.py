@@ -20,6 +20,7 @@ from etcdtui.model.findings.finding import (
     failed_members,
     member_key,
 )
+from etcdtui.model.hints import ReadKey
 from etcdtui.model.write_keys import WriteKey
 
 
@@ -83,7 +84,7 @@ def _fewer_members_than_nodes(view: ClusterView, health: ClusterHealth) -> Findi
         "voters",
         Severity.WARNING,
         f"{members} for {health.nodes} control plane nodes: {limit}.",
-        " ".join((health.sentence, *more, "Before any reboot: m.")),
+        " ".join((health.sentence, *more, f"Before any reboot: {ReadKey.MAINTENANCE}.")),
         step,
     )
 

@@ -11,7 +11,8 @@ from etcdtui.model.diagnosis.next_leader import find_quick_heir
 from etcdtui.model.diagnosis.report import get_diagnosis
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding
-from etcdtui.model.write_keys import WriteKey
+from etcdtui.model.hints import advise_diagnosis, pick
+from etcdtui.model.write_keys import advise_repair
 from etcdtui.way_on import WayKind, WayOn
 
 
@@ -27,6 +28,7 @@ def offer_handover(view: ClusterView, health: ClusterHealth, finding: Finding) -
     seen = get_diagnosis(view, leader.member.id)
     if find_quick_heir(view, leader) is None or (seen is not None and seen.heir_id is None):
         return finding
-    step = WriteKey.REPAIR.to("hand leadership over", view.read_only, on=leader.member.label)
+    step = advise_repair("hand leadership over", view.read_only, leader.member.label)
     way = WayOn(WayKind.REPAIR, step, leader.member.id)
-    return replace(finding, next_step=step if view.read_only else f"{step} enter: diagnose it.", way=way)
+    more = pick(" enter: diagnose it.", f". {advise_diagnosis(leader.member.label)}")
+    return replace(finding, next_step=step if view.read_only else f"{step}{more}", way=way)

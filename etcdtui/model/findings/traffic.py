@@ -23,6 +23,7 @@ from etcdtui.model.findings.finding import (
     member_key,
     slow_key,
 )
+from etcdtui.model.hints import advise_diagnosis, name_diagnosis, name_key
 from etcdtui.model.members import DiskMetrics, Timing
 
 ELECTIONS = "elections"  # key of the finding
@@ -31,7 +32,6 @@ CHANGES_ALERT, CHANGES_WITHIN = 5, 600.0
 PROBES = 6
 FAILED_SHARE, CALLS_PER_SECOND, PROPOSALS_PER_SECOND, FAILURES = 0.1, 2.0, 5.0, 50
 STREAMS = ("Watch", "LeaseKeepAlive")  # one that its client closes may count as failed, as in a rollout
-_CHECK = "enter on a member measures disks, CPUs, the network and the clients."
 
 
 def find_elections(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -46,7 +46,7 @@ def find_elections(view: ClusterView, health: ClusterHealth) -> Iterator[Finding
             f"{changes} leader changes within the last {text.age(seconds)}.",
             "Writes wait during each election. Unless leadership was moved on purpose, the leader's "
             "heartbeats came late: a slow disk, too little CPU, or the network.",
-            _CHECK,
+            _advise_profile(),
             effect_of=("quorum",),
             alert=Alert.LEADER_CHANGES,
         )
@@ -87,7 +87,7 @@ def find_slow_peers(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
         f"{row.member.label} to {other.member.label}: a round trip takes {text.milliseconds(worst)} ms.",
         f"Medians: {each}. The limit is {RTT_ALERT * 1000:.0f} ms. The cause is the network, or too little "
         "CPU at either end.",
-        f"enter: diagnose {row.member.label}.",
+        advise_diagnosis(row.member.label),
         row.member.label,
         member_id=row.member.id,
         effect_of=(
@@ -115,7 +115,7 @@ def find_slow_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
                 f"{row.member.label}: slow {kind} of clients, p99 {timing.tail:.1f} s.",
                 f"Of {text.grouped(timing.count)} {kind}; the limit is {limit:.0f} s. The cause is a slow "
                 "disk, too little CPU, the network, or large requests.",
-                f"enter: diagnose {row.member.label}.",
+                advise_diagnosis(row.member.label),
                 row.member.label,
                 member_id=row.member.id,
                 effect_of=_list_causes(health),
@@ -148,7 +148,7 @@ def find_failures(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             Severity.WARNING,
             f"{row.member.label}: {calls.failed / calls.count:.0%} of the {method} requests fail.",
             f"{text.grouped(calls.failed)} of {text.grouped(calls.count)} in the last {text.age(window)}.",
-            "Read the errors in its log: l on the member.",
+            f"Read the errors in its log: {name_key('l on the member', ':logs')}.",
             row.member.label,
             effect_of=("alarm-nospace", "alarm-corrupt", *_list_causes(health)),
             alert=Alert.REQUESTS_FAIL,
@@ -166,7 +166,7 @@ def find_failures(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             Severity.WARNING,
             f"{row.member.label}: {text.grouped(failed)} proposals failed in the last {text.age(window)}.",
             "These writes were not committed: no leader, a slow disk, too little CPU, or the network.",
-            _CHECK,
+            _advise_profile(),
             row.member.label,
             effect_of=(*_list_causes(health), "requests-fail"),
             alert=Alert.PROPOSALS_FAIL,
@@ -184,3 +184,7 @@ def _list_causes(health: ClusterHealth) -> tuple[str, ...]:
 
 
 RULES: tuple[Rule, ...] = (find_elections, find_slow_peers, find_slow_requests, find_failures)
+
+
+def _advise_profile() -> str:
+    return f"{name_diagnosis('a member')} measures disks, CPUs, the network and the clients."

@@ -11,6 +11,8 @@ from etcdtui.model.backups.file_names import manifest_name
 from etcdtui.model.backups.locations import HERE, Backup, BackupCopy, LocationKind
 from etcdtui.model.cluster.backup_inventory import foreign_to
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.hints import name_command
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.backup import fetch_steps
 from etcdtui.procedures.backup.fetch_steps import Wanted
 from etcdtui.procedures.engine.procedure import LocalWork, Procedure, Step
@@ -46,7 +48,7 @@ def named(view: ClusterView, stamp: str, store: str | None = None) -> Backup:
         more = f" Not listed now: {listed(silent)}." if silent else ""
         raise NotAllowed(
             f"No backup is called {stamp}.{more}",
-            "Take a time stamp as etcdtui backups shows it, 2026-11-23_020004.",
+            f"Take a time stamp as {name_command('backups')} shows it, 2026-11-23_020004.",
             code=Refusal.NO_BACKUP,
         )
     there = [b for b in found if _store_copies(b, store)]
@@ -114,7 +116,7 @@ def _chosen(view: ClusterView, locations: BackupLocations, backup: Backup, store
     if not found:
         raise NotAllowed(
             f"The backup {backup.stamp} is not in {where}, it is in {listed(backup.places)}.",
-            "To copy it from a host, press b in its details on the screen.",
+            "To copy it from a host, press b in its details in the dashboard.",
             code=Refusal.NO_BACKUP,
         )
     whole = [copy for copy in found if copy.proven]
@@ -141,7 +143,7 @@ def _lacking(copy: BackupCopy) -> str:
 
 
 def build(procedure_id: str, cluster: str, decided: Wanted, reasons: tuple[str, ...] = ()) -> Procedure:
-    stays = "What was downloaded is kept; :resume continues from there."
+    stays = f"What was downloaded is kept; {WriteKey.RESUME} continues from there."
     steps = (
         Step(
             key="fetch",

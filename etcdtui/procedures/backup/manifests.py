@@ -23,6 +23,8 @@ from etcdtui.model.backups.origin import Origin, RunningCluster, identify
 from etcdtui.model.backups.verification import Check, Proof, ResourcesProof
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.model.cluster_version import ClusterVersion
+from etcdtui.model.hints import name_key
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.refusals import Refusal
 from etcdtui.remote.download import host_digest
 from etcdtui.remote.runner import Runner
@@ -166,7 +168,7 @@ def note_copy(path: Path, copied: Manifest, copy: Copy) -> None:
             raise NotAllowed(
                 f"While it was copied to {copy.place}, the backup in {path.parent} was found to be bad, or "
                 f"was removed: the copy in {copy.place} gets no manifest, and does not count.",
-                "Verify it again (v in its details, or etcdtui verify), or take another backup.",
+                f"Verify it again ({name_key('v in its details', 'verify')}), or take another backup.",
                 code=Refusal.FILE_CHANGED,
             )
         replace_with(path, with_copy(now, copy))
@@ -188,7 +190,7 @@ def kept_as_written(folder: Path) -> tuple[Path, Manifest, bytes]:
     if len(files) != 1:
         raise NotAllowed(
             f"{folder} has {'more than one' if files else 'no'} manifest: its backup is not verified.",
-            "Resume the run that copied it (etcdtui resume), or copy it from the cluster again.",
+            f"Resume the run that copied it ({WriteKey.RESUME}), or copy it from the cluster again.",
             code=Refusal.BAD_BACKUP,
         )
     with faults(f"{files[0]} cannot be read"):

@@ -13,6 +13,7 @@ from etcdtui.model.backups.host_files import join
 from etcdtui.model.backups.locations import LocationKind
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup import checks, download, verified_copies
 from etcdtui.procedures.backup import choose_host as choice
@@ -281,7 +282,7 @@ def off_the_cluster(decided: BackupDecision) -> tuple[Step, ...]:
     """Steps from a backup on a host to verified copies: copy to this
     machine, verify, upload, write manifests."""
     host, homes = decided.host, download.folders_of(decided)
-    stays = "What was copied is kept; :resume continues from there."
+    stays = f"What was copied is kept; {WriteKey.RESUME} continues from there."
     stores = (
         Step(
             key=f"store {name}",

@@ -11,6 +11,7 @@ from etcdtui.local_files import alone_in
 from etcdtui.model.backups.manifest import Copy
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup import choose_host as choice
 from etcdtui.procedures.backup import manifests
@@ -56,7 +57,7 @@ def second_steps(decided: BackupDecision, homes_of: FoldersOf) -> tuple[Step, ..
         action=LocalWork(_copy(decided, homes_of)),
         host=host,
         skip_if=_unopened(host) if decided.second_pod else None,
-        cancel=f"What was copied stays on {host}; :resume continues from there.",
+        cancel=f"What was copied stays on {host}; {WriteKey.RESUME} continues from there.",
         phase=phase,
         changes=(Change("a copy of the backup is in its backup folder", host=host),),
     )

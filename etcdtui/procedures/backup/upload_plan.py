@@ -12,6 +12,7 @@ from etcdtui.model.backups.file_names import safe
 from etcdtui.model.backups.locations import HERE, Backup
 from etcdtui.model.cluster.backup_inventory import owed
 from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.decision import BackupFolders
 from etcdtui.procedures.backup.prune_steps import LOOK
@@ -57,7 +58,7 @@ def plan(
     if copy is None or not copy.proven:
         raise NotAllowed(
             f"The backup {backup.stamp} is not verified on this machine, so it is not uploaded.",
-            "Resume the run that copied it (etcdtui resume), or copy it from the cluster again.",
+            f"Resume the run that copied it ({WriteKey.RESUME}), or copy it from the cluster again.",
             code=Refusal.BAD_BACKUP,
         )
     if not stores:

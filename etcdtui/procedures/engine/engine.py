@@ -14,6 +14,7 @@ from functools import partial
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.engine.answers import Mailbox
 from etcdtui.procedures.engine.checks import Checker, RunContext
 from etcdtui.procedures.engine.events import Event, Finished, UserAnswer
@@ -324,7 +325,9 @@ class _StepSequence:
 
     def _stop_before(self, step: Step) -> EndRun:
         if self._session.history.touched:
-            return EndRun(Ending.STOPPED, f"Stopped before “{step.title}”. :resume continues there.")
+            return EndRun(
+                Ending.STOPPED, f"Stopped before “{step.title}”. {WriteKey.RESUME} continues there."
+            )
         self._session.change(step, StepState.CANCELLED, "Stopped before it ran.")
         return EndRun(Ending.CANCELLED, f"Stopped before “{step.title}”. Nothing has run.")
 
@@ -347,14 +350,14 @@ class _StepSequence:
         if not ended.cancelled:
             raise EndRun(
                 Ending.STOPPED,
-                f"The command on {step.host} had succeeded before it could be stopped. :resume checks what "
-                "it did.",
+                f"The command on {step.host} had succeeded before it could be stopped. "
+                f"{WriteKey.RESUME} checks what it did.",
             )
         left = self._checker.afterwards(step)
         sentence = f"Stopped: the command on {step.host} was ended. {left}".strip()
         self._session.change(step, StepState.CANCELLED, sentence)
         if any(change.to_undo for change in self._procedure.changes_in(self._session.history)):
-            raise EndRun(Ending.STOPPED, f"{sentence} :resume offers to run it again.")
+            raise EndRun(Ending.STOPPED, f"{sentence} {WriteKey.RESUME} offers to run it again.")
         raise EndRun(Ending.CANCELLED, sentence)
 
     def _cancelled_between(self) -> Finished:
@@ -366,7 +369,7 @@ class _StepSequence:
         if self._at_work:
             return Finished(
                 Ending.STOPPED,
-                f"The command on {self._at_work} keeps running there. :resume shows how it ends.",
+                f"The command on {self._at_work} keeps running there. {WriteKey.RESUME} shows how it ends.",
             )
         return Finished(Ending.STOPPED, f"Left. {self._where()}".strip())
 

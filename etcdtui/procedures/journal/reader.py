@@ -16,6 +16,7 @@ import msgspec
 
 from etcdtui.config.operator_process import Who
 from etcdtui.errors import EtcdTuiError
+from etcdtui.model.hints import name_command
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Ending, StepState
 
@@ -182,7 +183,7 @@ def read(path: Path) -> RunRecord | None:
         lines = path.read_bytes().split(b"\n")
     except FileNotFoundError as exc:
         raise JournalError(
-            f"There is no record {path.stem} in {path.parent}.", "See `etcdtui journal` for those there are."
+            f"There is no record {path.stem} in {path.parent}.", f"List them: {name_command('journal')}"
         ) from exc
     except OSError as exc:
         raise JournalError(f"The record {path} cannot be read: {words(exc)}.") from exc

@@ -24,6 +24,7 @@ from etcdtui import __version__
 from etcdtui.config.operator_process import myself
 from etcdtui.config.user import state_directory
 from etcdtui.errors import NotAllowed
+from etcdtui.model.hints import name_command
 from etcdtui.procedures.journal.reader import Entry, Header, JournalError, RunRecord, read, words
 from etcdtui.refusals import Refusal
 
@@ -166,7 +167,7 @@ class Journal:
 
     def _path(self, run: str) -> Path:
         if not _ID.match(run):
-            raise JournalError(f"{run!r} is no name of a procedure.", "See `etcdtui journal` for them.")
+            raise JournalError(f"{run!r} is no name of a procedure.", f"List them: {name_command('journal')}")
         return self.directory / f"{run}.jsonl"
 
     def _open(self, path: Path, run: str, *, create: bool = True) -> Record:

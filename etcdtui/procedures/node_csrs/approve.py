@@ -14,6 +14,7 @@ from functools import partial
 from etcdtui.config.operator_process import myself
 from etcdtui.errors import Cancelled, Conflict, EtcdTuiError, NotFound
 from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.openshift import csrs
 from etcdtui.openshift.csrs import CertificateRequest, CsrState
 from etcdtui.procedures.engine.changes import Change
@@ -32,7 +33,6 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.text import age, clean, counted, listed
 
 ROUND = 3  # requests shown at a time, so that each can be read completely
-SERVING_NEXT = "In a minute or two each node requests its serving certificate: :csr again"
 PAUSE = 2.0  # seconds between two polls
 
 
@@ -164,7 +164,8 @@ class Approving:
         said = f"Approved: {listed(asked.approved)}." if asked.approved else "No request was left to approve."
         told = f"{said}{' ' if found.reason else ''}{found.reason}{self._others(world)}"
         again = until is None and asked.clients and not asked.more
-        return CheckResult(True, told, {NEXT_STEPS: [SERVING_NEXT]} if again else {})
+        then = f"In a minute or two each node requests its serving certificate: {WriteKey.REQUESTS} again"
+        return CheckResult(True, told, {NEXT_STEPS: [then]} if again else {})
 
     def _more(self, asked: _Round, until: Until | None, world: StepContext, report: Reporter) -> CheckResult:
         """Wait for a new request that has not been shown, or for the condition."""

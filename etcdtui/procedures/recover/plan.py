@@ -13,6 +13,7 @@ from etcdtui.model.backups.contents import KeyName, key_name
 from etcdtui.model.backups.locations import HERE
 from etcdtui.model.cluster.backup_inventory import foreign_to
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.hints import ReadKey, name_command, name_key, pick
 from etcdtui.openshift.objects.backup_objects import StoredObject, read_objects
 from etcdtui.procedures.engine.procedure import KubernetesApi, Procedure
 from etcdtui.procedures.planning import PlanContext
@@ -30,7 +31,6 @@ from etcdtui.text import clean, grouped
 KIND = "recover"
 MOST = 20_000  # objects of one run
 MOST_TRIED = 200  # objects in the server's dry run, so that a plan takes seconds
-_EXTRACT = "etcdtui extract prints the objects without a cluster."
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +56,9 @@ class RecoverRequest:
             raise
         except EtcdTuiError as error:
             message = f"A recovery needs the API. {error.message}"
-            raise NotAllowed(message, f"{error.hint} {_EXTRACT}".strip(), code=Refusal.NO_API) from error
+            raise NotAllowed(
+                message, f"{error.hint} {_offer_extract()}".strip(), code=Refusal.NO_API
+            ) from error
         phrase = decided.namespaces[0] if len(decided.namespaces) == 1 else context.view.name
         return build(
             context.new_id(KIND), context.view.name, replace(decided, phrase="" if self.typed else phrase)
@@ -71,7 +73,7 @@ class RecoverRequest:
         stamps = [self.backup] if self.backup else [backup.stamp for backup in here]
         if not stamps:
             message = f"No verified backup of {view.name} is on this machine."
-            raise NotAllowed(message, "Download one: :backups, enter, b.", code=Refusal.NO_BACKUP)
+            raise NotAllowed(message, f"Download one: {_name_download()}.", code=Refusal.NO_BACKUP)
         for stamp in stamps:
             source = find_source(view, stamp)
             try:
@@ -81,7 +83,7 @@ class RecoverRequest:
                     raise
         raise NotAllowed(
             f"None of the {len(stamps)} backups here has {clean(self.namespace) or 'these objects'}.",
-            "Check the name, or download an older one: :backups, enter, b.",
+            f"Check the name, or download an older one: {_name_download()}.",
             code=Refusal.DATA_MISSING,
         )
 
@@ -107,7 +109,7 @@ class RecoverRequest:
         if len(objects) > MOST:
             raise NotAllowed(
                 f"More than {grouped(MOST)} objects are chosen.",
-                "Recover one kind at a time: etcdtui recover BACKUP KIND -n NAMESPACE",
+                f"Recover one kind at a time: {name_command('recover BACKUP KIND -n NAMESPACE')}",
                 code=Refusal.OVER_LIMIT,
             )
         if not any(select(one.name) for one in objects):
@@ -135,21 +137,22 @@ def find_source(view: ClusterView, stamp: str) -> Source:
         raise NotAllowed(
             f"The backup {backup.stamp} is of another cluster: its volumes and accounts are not those of "
             f"{view.name}.",
-            f"Take one of this cluster. {_EXTRACT}",
+            f"Take one of this cluster. {_offer_extract()}",
             code=Refusal.OTHER_CLUSTER,
         )
     if backup.copy_in(HERE) is None:
         on_host = any(copy.place.is_host for copy in backup.copies)
+        fetch = pick(_name_download(), name_command("fetch", backup.stamp))
         raise NotAllowed(
             f"The backup {backup.stamp} is not on this machine.",
-            f"Download it: :backups, enter, b{'' if on_host else f', or etcdtui fetch {backup.stamp}'}.",
+            f"Download it: {_name_download() if on_host else fetch}.",
             code=Refusal.NO_BACKUP,
         )
     chosen = choose.as_read(view, backup, choose.chosen(view, backup, ""))
     if chosen.host:
         raise NotAllowed(
             f"The copy of {backup.stamp} on this machine is not verified.",
-            "Verify it: :backups, enter, v.",
+            f"Verify it: {pick(':backups, enter, v', name_command('verify', backup.stamp))}.",
             code=Refusal.BAD_BACKUP,
         )
     snapshot, resources = (str(Path(chosen.directory).absolute() / file.name) for file in chosen.files)
@@ -165,7 +168,7 @@ def decide(source: Source, objects: Sequence[StoredObject], api: KubernetesApi) 
     if not live.serves("v1", "Namespace"):
         raise NotAllowed(
             "This API does not list its kinds, so nothing can be created in it.",
-            _EXTRACT,
+            _offer_extract(),
             code=Refusal.NO_API,
         )
     namespaces = tuple(sorted({one.name.namespace for one in objects} - {""}))
@@ -181,7 +184,8 @@ def decide(source: Source, objects: Sequence[StoredObject], api: KubernetesApi) 
     counts = " ".join(f"{label} {kinds}." for label, kinds in text.summarise(decided))
     raise NothingToDo(
         f"The cluster lacks nothing of this from {source.stamp}. {counts}",
-        "A live object is never overwritten. If something is missing, take an older backup: :backups",
+        "A live object is never overwritten. If something is missing, take an older backup: "
+        f"{ReadKey.BACKUPS}",
     )
 
 
@@ -210,3 +214,11 @@ def build(procedure_id: str, cluster: str, decided: RecoverDecision) -> Procedur
         warning=text.warn(decided),
         noun="recovery",
     )
+
+
+def _offer_extract() -> str:
+    return f"{name_command('extract')} prints the objects without a cluster."
+
+
+def _name_download() -> str:
+    return name_key(":backups, enter, b", ":backups")

@@ -11,6 +11,7 @@ from etcdtui.errors import Cancelled
 from etcdtui.local_files import LocalFault, sha256_of
 from etcdtui.model.backups.contents import key_name
 from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.model.hints import name_command
 from etcdtui.openshift.objects.backup_objects import read_objects
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
@@ -191,7 +192,8 @@ def _report(world: StepContext, decided: RecoverDecision) -> CheckResult:
         return CheckResult(False, f"Nothing came back. {refused[0]} {again}")
     lines = refused[:SHOWN]
     if refused:
-        lines.append(f"etcdtui journal lists all {len(refused)}. {again}" if refused[SHOWN:] else again)
+        more = f"{name_command('journal')} lists all {len(refused)}. " if refused[SHOWN:] else ""
+        lines.append(f"{more}{again}")
     if renewed:
         lines.append(f"Got new addresses, for the old were not free: {text.name_some(renewed)}.")
     empty = sum(item.reason is Reason.VOLUME_GONE for item in decided.items)

@@ -19,6 +19,7 @@ from etcdtui.model.advice.risks import Acceptance, describe_defect, list_disturb
 from etcdtui.model.cluster.health import advise_access, judge
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.problems import ACCESS
+from etcdtui.model.write_keys import advise_repair
 from etcdtui.openshift.operators import NO_DEFRAGMENTATION
 from etcdtui.procedures.accept_steps import ask_to_accept, summarise, undisturbed
 from etcdtui.procedures.engine.debug_pods import opening
@@ -75,7 +76,7 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str) -> Proce
     if full := next(filter(is_only_full, databases), None):
         raise NotAllowed(
             f"A defragmentation alone does not end the alarm {NOSPACE}.",
-            f"Repair it with F on a member, or: etcdtui fix {full.member.label}",
+            advise_repair("end the alarm", False, full.member.label),
             code=Refusal.ALARM,
         )
     sizes = ", ".join(f"{row.member.label} {database.sentence}" for row, database in databases.items())

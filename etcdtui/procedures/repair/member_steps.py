@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.hints import name_diagnosis
 from etcdtui.procedures.engine.procedure import ClusterAccess, Goal, Step
 from etcdtui.procedures.repair import certificate_steps as certificates
 from etcdtui.procedures.repair import clock_steps as clock
@@ -67,7 +68,8 @@ def _follow(decided: RepairDecision) -> Step:
             checks.follows(decided),
             FOLLOWS,
             usual_seconds=90.0,
-            alternatives=f"If it does not come back, look at its cause again (enter on {decided.name}).",
+            alternatives="If it does not come back, look at its cause again "
+            f"({name_diagnosis(decided.name, decided.name)}).",
         ),
         estimate=60.0,
     )

@@ -11,6 +11,8 @@ from etcdtui.model.advice.space import MARGIN
 from etcdtui.model.cluster.etcd_versions import deletes_over_quota
 from etcdtui.model.cluster.health import MemberHealth, judge
 from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.model.hints import ReadKey, name_key
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import Gate, Reporter, StepContext
 from etcdtui.procedures.states import GateKind
@@ -35,7 +37,8 @@ def only_nospace(world: StepContext) -> CheckResult:
     if raised:
         return CheckResult(
             False,
-            f"{listed(sorted(raised))} is raised: etcd disarms all at once. Compare the data first: :hashes",
+            f"{listed(sorted(raised))} is raised: etcd disarms all at once. Compare the data first: "
+            f"{ReadKey.HASHES}",
             code=Refusal.ALARM,
         )
     return CheckResult(
@@ -68,8 +71,8 @@ def below_quota(world: StepContext) -> CheckResult:
         how = "etcdctl del --prefix /kubernetes.io/events/ (before 3.5.7 etcd refuses oc delete)"
     return CheckResult(
         False,
-        f"Too little was freed: {full}. Delete what is needless, such as events: {how}. :space or etcdtui "
-        "space names what is largest. Then repair again (F, or etcdtui fix NODE): only a new compaction "
+        f"Too little was freed: {full}. Delete what is needless, such as events: {how}. {ReadKey.SPACE} "
+        f"names what is largest. Then repair again ({name_key('F', 'fix NODE')}): only a new compaction "
         "frees the deleted keys.",
         code=Refusal.DATABASE_FULL,
     )
@@ -82,7 +85,10 @@ def ask_if_tight(world: StepContext) -> Gate:
     return Gate(
         GateKind.CONFIRM,
         prompt="Disarm the alarm? Little room is left, and it may soon return.",
-        facts=(("Database", tight), ("Then", "delete what is needless (:space), and :defrag")),
+        facts=(
+            ("Database", tight),
+            ("Then", f"delete what is needless ({ReadKey.SPACE}), and {WriteKey.DEFRAGMENTATION}"),
+        ),
         action="Disarm",
     )
 

@@ -13,6 +13,7 @@ from etcdtui.model.advice.space import advise_deletions, describe_gain, find_low
 from etcdtui.model.cluster.health import MemberHealth, judge
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.hints import ReadKey
 from etcdtui.model.space import Space
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import (
@@ -62,7 +63,7 @@ def predict_gain(
         free = min((database.gain for row in rows if (database := database_of(row))), default=0)
         if isinstance(error, Cancelled):
             return Prediction(((GAIN, f"at least {size(free)}; not measured yet"),), postponed=True)
-        gain = f"at least {size(free)}; :space or etcdtui space measures it"
+        gain = f"at least {size(free)}; {ReadKey.SPACE} measures it"
         return Prediction(((GAIN, gain),), f"The history was not measured: {error.message}")
     return Prediction(_describe(space, rows))
 
@@ -120,5 +121,7 @@ def _describe(space: Space, rows: Sequence[MemberHealth]) -> Labelled:
         facts.append((DELETE, first.sentence))
         facts += [("By hand", first.command)] if first.command else []
         if others:
-            facts.append(("Also", f"{listed([clean(one.group.name) for one in others])}: see :space"))
+            facts.append(
+                ("Also", f"{listed([clean(one.group.name) for one in others])}: see {ReadKey.SPACE}")
+            )
     return tuple(facts)

@@ -19,6 +19,7 @@ from etcdtui.model.cluster.backup_inventory import last_proven
 from etcdtui.model.cluster.health import MemberHealth, judge
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.hints import ReadKey, name_page
 from etcdtui.procedures.accept_steps import ask_to_accept, summarise
 from etcdtui.procedures.backup import plan as backup
 from etcdtui.procedures.backup.decision import BackupDecision
@@ -95,7 +96,8 @@ def plan(view: ClusterView, world: Cluster, *, procedure_id: str, now: float) ->
     if alarms != {NOSPACE}:
         raise NotAllowed(
             f"{listed(sorted(alarms))} are raised together, and etcd disarms all alarms at once.",
-            "Compare the members' data (:hashes), then clear the alarm CORRUPT first: :help replace",
+            f"Compare the members' data ({ReadKey.HASHES}), then clear the alarm CORRUPT first: "
+            f"{name_page('replace')}",
             code=Refusal.ALARM,
         )
     voters = [row for row in health.members if not row.member.learner]

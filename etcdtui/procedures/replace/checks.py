@@ -15,7 +15,9 @@ from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.quorum import CheckResult, quorum_of
 from etcdtui.model.cluster.surplus_member import surplus
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.hints import name_command, name_diagnosis, pick
 from etcdtui.model.members import Member
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import ClusterAccess, Gate, Reporter, StepContext
 from etcdtui.procedures.replace.death_evidence import in_short, signs_of, signs_probed, weigh
@@ -76,7 +78,7 @@ def others_well(world: StepContext, decided: ReplaceDecision) -> CheckResult:
         return CheckResult(
             False,
             f"{listed(unwell)} is unhealthy too: the replacement of {decided.name} cannot continue now. "
-            "Bring it back (enter on its row shows how), then try again.",
+            f"Bring it back ({name_diagnosis('its row')} shows how), then try again.",
             code=Refusal.QUORUM_AT_RISK,
         )
     return CheckResult(True, "All other members are healthy.")
@@ -255,7 +257,7 @@ def fresh_backup(world: ClusterAccess) -> CheckResult:
     """Whether a verified backup exists off the cluster that is at most ``YOUNG_BACKUP`` old."""
     view = world.look_at_places(ASK)
     backup = last_proven(view, off_cluster=True)
-    way = "Take one: b, or etcdtui backup."
+    way = f"Take one: {pick('b, or ', '')}{name_command('backup')}."
     if backup is None:
         return CheckResult(False, f"No verified backup is off the cluster. {way}", code=Refusal.NO_BACKUP)
     old = world.now() - backup.taken if backup.taken is not None else None
@@ -279,7 +281,7 @@ def reachable(world: StepContext, host: str) -> CheckResult:
         return CheckResult(
             False,
             f"{host}, on which this runs, does not answer: {exc.message} Nothing was done. Try again "
-            "when it is back; or stop, abandon this run (:resume) and start again: another host is "
-            "taken then.",
+            f"when it is back; or stop, abandon this run ({WriteKey.ABANDON}) and start again: another "
+            "host is taken then.",
         )
     return CheckResult(done.ok, f"{host} answers." if done.ok else f"{host} cannot run commands.")

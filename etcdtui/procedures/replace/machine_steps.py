@@ -8,6 +8,7 @@ from dataclasses import replace
 from etcdtui.errors import NotFound
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.openshift import oc_command as oc
 from etcdtui.openshift.api_objects import NODES, parse_nodes
 from etcdtui.openshift.machines import MACHINES, as_yaml, path
@@ -35,7 +36,6 @@ from etcdtui.text import clean
 
 BUILD = 1800.0  # seconds for a machine to be created and to boot
 JOIN = 600.0
-_ABANDON = "Stop, abandon this run (:resume), and turn the quorum guard on (:guard)."
 
 
 def steps(decided: ReplaceDecision) -> tuple[Step, ...]:
@@ -143,14 +143,14 @@ def _still_its_machine(world: StepContext, decided: ReplaceDecision) -> CheckRes
     if node and node != decided.target.name:
         return CheckResult(
             False,
-            f"The machine {name} is that of {node} now, not of {decided.name}. {_ABANDON}",
+            f"The machine {name} is that of {node} now, not of {decided.name}. {_advise_abandoning()}",
             code=Refusal.OTHER_HOST,
         )
     listing = world.view().members.value
     if listing and any(m.name == decided.target.name for m in listing.members):
         return CheckResult(
             False,
-            f"{decided.name} is a member again: its machine is not deleted. {_ABANDON}",
+            f"{decided.name} is a member again: its machine is not deleted. {_advise_abandoning()}",
             code=Refusal.NOTHING_TO_DO,
         )
     return CheckResult(True, f"{name} is the machine of {decided.name}.")
@@ -330,3 +330,8 @@ def node_state(decided: ReplaceDecision, view: ClusterView) -> CheckResult:
         why = f" ({clean(late.reason, 80)})" if late.reason else ""
         return CheckResult(False, f"The node {late.name} is not Ready yet{why}.")
     return CheckResult(False, "There is no new node yet.")
+
+
+def _advise_abandoning() -> str:
+    guard = WriteKey.QUORUM_GUARD
+    return f"Stop, abandon this run ({WriteKey.ABANDON}), and turn the quorum guard on ({guard})."

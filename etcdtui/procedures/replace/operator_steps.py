@@ -11,6 +11,7 @@ from typing import Any
 
 from etcdtui.errors import Conflict, EtcdTuiError, NotFound
 from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.openshift import oc_command as oc
 from etcdtui.openshift import operators
 from etcdtui.openshift import quorum_guard as guard
@@ -65,8 +66,8 @@ def guard_off(
         ask=unless(_guard_is(off=True), gate),
         prechecks=prechecks,
         already_done=_guard_is(off=True),
-        cancel="Once turned off, the quorum guard stays off; :guard turns it on.",
-        changes=(Change("the quorum guard is turned off", ":guard turns it on again"),),
+        cancel=f"Once turned off, the quorum guard stays off; {WriteKey.QUORUM_GUARD} turns it on.",
+        changes=(Change("the quorum guard is turned off", f"{WriteKey.QUORUM_GUARD} turns it on again"),),
         skippable=False,
     )
 

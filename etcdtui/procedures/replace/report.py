@@ -6,6 +6,8 @@ from collections.abc import Iterator, Sequence
 
 from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.model.hints import ReadKey
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.engine.procedure import NEXT_STEPS, LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.move_aside import stays_within
 from etcdtui.procedures.replace.decision import Case, ReplaceDecision
@@ -32,13 +34,13 @@ def report_step(all_of_them: Sequence[ReplaceDecision]) -> Step:
         return CheckResult(
             True,
             f"{listed(old)} {verb} replaced by {listed(came) or 'nobody yet'}. {_standing(world)}",
-            {NEXT_STEPS: ["Take a backup: b. Older ones have the old member list."]},
+            {NEXT_STEPS: [f"Take a backup: {WriteKey.BACKUP}. Older ones have the old member list."]},
         )
 
     return Step(
         key="report",
         title="Report what was done",
-        why="Every command and its output is in the journal (J).",
+        why=f"Every command and its output is in the journal ({ReadKey.JOURNAL}).",
         phase=LAST,
         action=LocalWork(work),
         skippable=False,

@@ -24,8 +24,6 @@ KINDS = (*RESTORES, UNDOING)
 
 NOTHING = "It has changed nothing on any host."
 UNREADABLE = "What it changed is not known: its record is incomplete. See its commands."
-UNDO = "To undo it: abandon it, then :undo."
-ONWARD = "Resume it to move back the rest (:resume)."
 BY_HAND = (
     "By hand: first stop etcd on every host (manifest moved away, containers ended), then follow each list "
     "from top to bottom. Overwrite nothing: rename what is in the way."
@@ -61,7 +59,7 @@ def lines(run: RunRecord, *, read_only: bool = False) -> list[str]:
                 out.append(f"      undo: {change.undo}")
     if by_hand and _to_undo(changes):
         step_by_step = f"etcdtui does all of that step by step: {undo}."
-        out.append(f"  {step_by_step if run.kind in RESTORES else ONWARD} {BY_HAND}")
+        out.append(f"  {step_by_step if run.kind in RESTORES else advise_resuming()} {BY_HAND}")
     elif _to_undo(changes) and run.kind in RESTORES:
         out.append(f"  To undo the whole restore: {undo}.")
     return out
@@ -77,9 +75,9 @@ def in_short(made: Procedure, history: RunHistory) -> str:
     found = made.changes_in(history)
     said = [_on(host, there) for host, there in _by_host(found)] or [NOTHING]
     if made.kind not in RESTORES:
-        said.insert(0, ONWARD)
+        said.insert(0, advise_resuming())
     elif found:
-        said.insert(0, UNDO if _to_undo(found) else "Nothing has to be undone.")
+        said.insert(0, advise_undoing() if _to_undo(found) else "Nothing has to be undone.")
     return " ".join(said)
 
 
@@ -108,3 +106,11 @@ def _changes(run: RunRecord) -> tuple[Change, ...] | None:
         return rebuild(run).changes_in(history_of(run.entries)) if run.kind in KINDS else ()
     except NotAllowed:
         return None
+
+
+def advise_undoing() -> str:
+    return f"To undo it: abandon it, then {WriteKey.UNDO_RESTORE}."
+
+
+def advise_resuming() -> str:
+    return f"Resume it to move back the rest ({WriteKey.RESUME})."

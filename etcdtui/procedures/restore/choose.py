@@ -15,6 +15,7 @@ from etcdtui.model.backups.locations import HERE, Backup, BackupCopy, LocationKi
 from etcdtui.model.backups.manifest import Manifest
 from etcdtui.model.cluster.backup_inventory import foreign_to, last_proven
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.hints import name_command, name_key, pick
 from etcdtui.model.revision_bump import in_revisions
 from etcdtui.monitoring.saved_inventory import path_of
 from etcdtui.openshift.restore_scripts import HostReport, RestoreScript, recognise, unfit
@@ -37,8 +38,8 @@ def backup_of(view: ClusterView, stamp: str | None) -> Backup:
         if newest is None:
             raise NotAllowed(
                 f"No verified backup of {view.name} was found.",
-                "List all with etcdtui backups; copying one from its host verifies it. For one that is kept "
-                "elsewhere: etcdtui restore --dry-run --backup FOLDER.",
+                f"List all with {name_command('backups')}; copying one from its host verifies it. For one "
+                f"that is kept elsewhere: {name_command('restore --dry-run --backup FOLDER')}.",
                 code=Refusal.NO_BACKUP,
             )
         return newest
@@ -46,7 +47,8 @@ def backup_of(view: ClusterView, stamp: str | None) -> Backup:
     if not found:
         raise NotAllowed(
             f"No backup is called {stamp}.",
-            "Name a time stamp as etcdtui backups shows it, or a folder, archive or file on this machine.",
+            f"Name a time stamp as {name_command('backups')} shows it, or a folder, archive or file on "
+            "this machine.",
             code=Refusal.NO_BACKUP,
         )
     proven = [b for b in found if b.proven]
@@ -93,7 +95,7 @@ def chosen(view: ClusterView, backup: Backup, recovery: str) -> ChosenBackup:
     if not copies:
         raise NotAllowed(
             f"The {name} is only in {listed(backup.places)}: a restore needs it here or on a host.",
-            f"Download it: d, then b, or etcdtui fetch {backup.stamp}.",
+            f"Download it: {pick('d, then b, or ', '')}{name_command('fetch', backup.stamp)}.",
             code=Refusal.NO_BACKUP,
         )
     copy = copies[0]
@@ -116,9 +118,9 @@ def chosen(view: ClusterView, backup: Backup, recovery: str) -> ChosenBackup:
 def _verifying(backup: Backup) -> str:
     """How an unverified backup is verified, by where its files are."""
     if backup.copy_in(HERE) is not None:
-        return "Verify it: d, then v."
+        return f"Verify it: {pick('d, then v', name_command('verify', backup.stamp))}."
     if any(copy.place.is_host for copy in backup.copies):
-        return "Download it, which verifies it: d, then b."
+        return f"Download it, which verifies it: {name_key('d, then b', ':backups')}."
     return "Take another one."
 
 
@@ -135,7 +137,8 @@ def as_read(view: ClusterView, backup: Backup, taken: ChosenBackup) -> ChosenBac
         raise NotAllowed(
             f"The {label(backup, view.now)} is of another cluster ({found}; {view.name} has the ID "
             f"{view.openshift.cluster_id}): restored here it would destroy this one.",
-            f"Take one of this cluster. Its manifest is wrong: etcdtui verify {backup.stamp} corrects it.",
+            f"Take one of this cluster. Its manifest is wrong: "
+            f"{name_command('verify', backup.stamp)} corrects it.",
             code=Refusal.OTHER_CLUSTER,
         )
     return replace(taken, version=found.version or taken.version)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from etcdtui.errors import NotAllowed
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.kinds import RESTORES
 from etcdtui.procedures.registry import read_decision
@@ -71,6 +72,6 @@ def refuse_undone(restore: RunRecord, runs: Iterable[RunRecord], now: float) -> 
     if newest is not None and newest.began > restore.began:
         raise NotAllowed(
             f"“{clean(newest.title)}” came after it, and has to be undone first.",
-            ":undo reverts the newest one.",
+            f"{WriteKey.UNDO_RESTORE} reverts the newest one.",
             code=Refusal.UNFINISHED_RUN,
         )

@@ -14,6 +14,7 @@ from etcdtui.model.advice.risks import Acceptance
 from etcdtui.model.advice.surviving_data import Survivor, best, rank
 from etcdtui.model.cluster.health import Level, judge
 from etcdtui.model.revision_bump import in_revisions
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.openshift.restore_scripts import restores_quorum
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.engine.run_ids import dated
@@ -78,7 +79,7 @@ def plan(
     if health.level is not Level.NO_QUORUM:
         raise NotAllowed(
             f"{view.name} has quorum: a quorum restore would bring nothing back. {health.sentence}",
-            "Replace a failed member (X). Restore a backup only to undo a deletion.",
+            f"Replace a failed member ({WriteKey.REPLACE}). Restore a backup only to undo a deletion.",
             code=Refusal.NOTHING_TO_DO,
         )
     first, reasons = _recovery(looked, host)

@@ -6,6 +6,7 @@ import re
 from dataclasses import dataclass
 from typing import Final
 
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.text import clean, listed
 
@@ -22,7 +23,6 @@ _PROGRESS = re.compile(
 SCRIPT_STEP: Final = "restore"
 """Key of the step that runs the script."""
 
-UNDO = "To undo it: stop here, then :undo."
 
 KNOWN = {
     "This script must be run as root": "sudo did not make it root",
@@ -121,3 +121,7 @@ def ended(decided: RestoreTargets, script: str, status: int, said: str) -> str:
     if status < 0:
         return f"{script} on {decided.recovery.host} is gone without an exit code{why}."
     return f"{script} on {decided.recovery.host} ended with exit code {status}{why}."
+
+
+def advise_undo() -> str:
+    return f"To undo it: stop here, then {WriteKey.UNDO_RESTORE}."

@@ -12,7 +12,7 @@ from etcdtui.openshift import releases
 from etcdtui.procedures.engine.procedure import JobStatus, StepContext, Watch
 from etcdtui.procedures.restore.decision import Master, RestoreTargets
 from etcdtui.procedures.restore.host_state import in_crictl, state_of
-from etcdtui.procedures.restore.script_output import UNDO, ScriptProgress, heard
+from etcdtui.procedures.restore.script_output import ScriptProgress, advise_undo, heard
 from etcdtui.procedures.restore.steps.stop_hosts import WAYS_OUT, usual
 from etcdtui.text import age
 
@@ -23,7 +23,7 @@ def watch(
     decided: RestoreTargets, master: Master | None = None, script: str = releases.RESTORE, back: str = ""
 ) -> Watch:
     """Status of ``script`` on a host, by default the recovery host; ``back`` says how to undo it."""
-    told_of = _Watched(decided, master or decided.recovery, script, back or UNDO)
+    told_of = _Watched(decided, master or decided.recovery, script, back or advise_undo())
 
     def look(world: StepContext, output: str, quiet: float) -> JobStatus:
         progress = heard(output)

@@ -16,6 +16,7 @@ from etcdtui.model.cluster.hostnames import same_machine
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.members import Member
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import NEXT_STEPS, Gate, Goal, Step, StepContext
 from etcdtui.procedures.engine.unfinished_jobs import UnfinishedJob, none_runs
@@ -177,7 +178,7 @@ def _still_kept(world: StepContext, before: RestoreTargets, undo: Undo, places: 
         return CheckResult(
             False,
             f"The old data of {master.host} is gone: {listed(there)} is not there. Nothing is stopped. "
-            "Put it back there, or restore a backup: R.",
+            f"Put it back there, or restore a backup: {WriteKey.RESTORE}.",
         )
     return CheckResult(True, "The old data of every host is there.")
 
@@ -276,7 +277,7 @@ def quorum_step(before: RestoreTargets, bare: tuple[str, ...] = (), *, ran: bool
             world,
             f"etcd runs on {names} with its old data: {before.cluster} is as it was before the restore. It "
             "has no quorum, as before.",
-            "Bring back the quorum first: R shows how",
+            f"Bring back the quorum first: {WriteKey.RESTORE} shows how",
         )
 
     without = (

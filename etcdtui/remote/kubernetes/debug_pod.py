@@ -17,6 +17,7 @@ from etcdtui.errors import (
     Unreachable,
     WriteUnconfirmed,
 )
+from etcdtui.model.hints import name_command
 from etcdtui.openshift import debug_pod as pods
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.api_objects import NODES, PODS, has_disk_pressure
@@ -168,7 +169,7 @@ class DebugPod:
                 failure = exc
         raise Unreachable(
             f"Cannot make a debug pod on {self._host}: the API {failure.reason}.",
-            f"Free space in etcd first: etcdtui fix {self._node}"
+            f"Free space in etcd first: {name_command('fix', self._node)}"
             if NO_SPACE in failure.reason
             else "Try again, or use SSH.",
         ) from failure

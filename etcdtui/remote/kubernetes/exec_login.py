@@ -17,10 +17,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from etcdtui.errors import AuthFailed
+from etcdtui.model.hints import pick
 from etcdtui.text import clean
 
 PATIENCE = 20.0  # seconds
-_BY_HAND = "Run it by hand (for instance: oc login), then press r or start again."
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,7 +102,7 @@ class LoginProgram:
             out, err = process.communicate(timeout=patience)
         except subprocess.TimeoutExpired as exc:
             raise AuthFailed(
-                f"The login program {name} did not end within {patience:g} s.", _BY_HAND
+                f"The login program {name} did not end within {patience:g} s.", _advise_login()
             ) from exc
         finally:
             with self._lock:
@@ -117,7 +117,7 @@ class LoginProgram:
             raise AuthFailed(
                 f"The login program {name} failed with exit {process.returncode}: "
                 f"{stderr or 'it said nothing'}.",
-                _BY_HAND,
+                _advise_login(),
             )
         return out
 
@@ -133,7 +133,9 @@ def _read(settings: Mapping[str, Any]) -> tuple[list[str], str, dict[str, str]]:
     if not (isinstance(command, str) and command and isinstance(version, str) and version):
         raise ValueError("its exec part names no command or no apiVersion")
     if settings.get("interactiveMode") == "Always":
-        raise AuthFailed("The login program of the kubeconfig wants a keyboard (interactiveMode).", _BY_HAND)
+        raise AuthFailed(
+            "The login program of the kubeconfig wants a keyboard (interactiveMode).", _advise_login()
+        )
     words = [str(word) for word in settings.get("args") or ()]
     pairs = {str(pair["name"]): str(pair["value"]) for pair in settings.get("env") or ()}
     return [os.path.expanduser(command), *words], version, pairs
@@ -144,10 +146,12 @@ def _parse(out: bytes, name: str, version: str) -> Credentials:
     try:
         answer = json.loads(out)
     except (ValueError, RecursionError) as exc:
-        raise AuthFailed(f"The login program {name} answered something that is no JSON.", _BY_HAND) from exc
+        raise AuthFailed(
+            f"The login program {name} answered something that is no JSON.", _advise_login()
+        ) from exc
     status = answer.get("status") if isinstance(answer, dict) else None
     if not isinstance(status, dict):
-        raise AuthFailed(f"The login program {name} answered without a login.", _BY_HAND)
+        raise AuthFailed(f"The login program {name} answered without a login.", _advise_login())
     if answer.get("apiVersion") != version:
         raise AuthFailed(
             f"The login program {name} answers in another version than the kubeconfig asks for ({version}).",
@@ -156,8 +160,12 @@ def _parse(out: bytes, name: str, version: str) -> Credentials:
     fields = [status.get(key) for key in _FIELDS]
     credentials = Credentials(*(value if isinstance(value, str) else "" for value in fields))
     if not credentials.token and not (credentials.certificate and credentials.key):
-        raise AuthFailed(f"The login program {name} gave neither a token nor a certificate.", _BY_HAND)
+        raise AuthFailed(f"The login program {name} gave neither a token nor a certificate.", _advise_login())
     return credentials
 
 
 _FIELDS = ("token", "clientCertificateData", "clientKeyData", "expirationTimestamp")
+
+
+def _advise_login() -> str:
+    return f"Run it by hand (for instance: oc login), then {pick('press r or ', '')}start again."

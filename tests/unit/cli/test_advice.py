@@ -10,21 +10,24 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.cli.advice import DASHBOARD, aim_advice, name_commands
 from etcdtui.cli.main import COMMANDS, _parser, main
 from etcdtui.cli.options import list_where
-from etcdtui.model.write_keys import WriteKey
+from etcdtui.model.diagnosis.causes import Cause, word_step
+from etcdtui.model.hints import ReadKey, advise_diagnosis, name_command, word_hints
+from etcdtui.model.write_keys import WriteKey, advise_repair
 from etcdtui.ui.commands import find_name
 
 PACKAGE = Path(__file__).parents[3] / "etcdtui"
 PRINTED = ("model", "procedures", "monitoring", "remote", "openshift", "stores", "config")
+FILES = [file for folder in PRINTED for file in sorted((PACKAGE / folder).rglob("*.py"))]
 # Only the dashboard plans a replacement.
 NOT_PRINTED = ("replace/plan.py", "replace/verdict.py", "replace/reasons.py", "model/write_keys.py")
 KEY = re.compile(
     r"(?:^|\(|: |\. |, or |, then |\b[Pp]ress |with )"
-    r"(?:[B-HJ-Zb-z]|enter|esc)(?:: |\)| on | in its|\.(?: |$)|,|$| shows)"
-    rf"|(?<![\w/]):[a-z]{{3,}}\b(?! {DASHBOARD}| and :)"
+    r"(?:[B-HJ-Zb-z]|enter|esc)(?:: |\)| on | in its(?! details in the dashboard)|\.(?: |$)|,|$| shows)"
+    r"|(?<![\w/]):[a-z]{3,}\b(?! in the dashboard| and :)"
 )
+COMMAND = re.compile(rf"\betcdtui (?:{'|'.join(set(COMMANDS) - {'help', 'lab', 'demo'})})\b")
 
 
 def fill_in(part: ast.expr) -> str:
@@ -34,7 +37,8 @@ def fill_in(part: ast.expr) -> str:
 
 
 def list_sentences(file: Path) -> Iterator[str]:
-    """Strings of several words, with a node's name for what is filled in; no docstrings and patterns."""
+    """Strings of several words, with a node's name for what is filled in; no docstrings, patterns and
+    words for the dashboard."""
     tree = ast.parse(file.read_text(encoding="utf-8"))
     skipped: set[ast.AST] = set()
     for node in ast.walk(tree):
@@ -42,6 +46,8 @@ def list_sentences(file: Path) -> Iterator[str]:
             skipped.add(node.value)
         if isinstance(node, ast.Call) and ast.unparse(node.func).startswith("re."):
             skipped.update(ast.walk(node))
+        if isinstance(node, ast.Call) and ast.unparse(node.func) in ("pick", "name_key"):
+            skipped.update(ast.walk(node.args[0]))
         if node in skipped:
             continue
         if isinstance(node, ast.JoinedStr):
@@ -51,72 +57,94 @@ def list_sentences(file: Path) -> Iterator[str]:
             yield node.value
 
 
-def test_no_sentence_of_the_program_names_a_key_on_the_command_line() -> None:
-    files = [file for folder in PRINTED for file in (PACKAGE / folder).rglob("*.py")]
-    written = {
+def list_printed() -> set[str]:
+    return {
         sentence
-        for file in files
+        for file in FILES
         if not str(file).endswith(NOT_PRINTED)
         for sentence in list_sentences(file)
         if " " in sentence.strip()
         and not re.search(r"\n|\(\?", sentence)
         and not sentence.startswith(":leader")
     }
-    advice = [sentence for sentence in written if KEY.search(sentence)]
-    assert len(advice) > 50, "keys are recognised"
-    printed = [name_commands(sentence) for sentence in advice]
-    assert [sentence for sentence in printed if KEY.search(sentence)] == []
-    text = "\n".join(printed)
-    assert set(re.findall(r"(?:: |\()etcdtui ([a-z]+)", text)) <= set(COMMANDS)
-    assert all(map(find_name, re.findall(rf":([a-z]+) {DASHBOARD}", text)))
-    assert [name_commands(sentence) for sentence in printed] == printed
 
 
-@pytest.mark.parametrize("read_only", [False, True])
-@pytest.mark.parametrize("key", WriteKey)
-def test_a_key_that_is_filled_into_a_sentence_becomes_a_command(key: WriteKey, read_only: bool) -> None:
-    shown = key.shown(read_only)
-    sentences = [f"Do that first ({shown}).", f"Take a backup: {shown}"]
-    if key is WriteKey.MARK:
-        sentences = [f"Replace it: {key.key} on its row, then {WriteKey.REPLACE_MARKED.key}"]
-    if key in (WriteKey.BACKUP, WriteKey.UPLOAD, WriteKey.REPAIR):
-        sentences.append(key.to("do it", read_only, on="node1" if key is WriteKey.REPAIR else ""))
-    assert [said for said in map(name_commands, sentences) if KEY.search(said)] == []
+def test_sentences_name_keys_only_through_hints() -> None:
+    assert all(map(KEY.search, ("F on m2: start etcd.", "Wait (r).", "Stopped. :resume continues.")))
+    assert [sentence for sentence in list_printed() if KEY.search(sentence)] == []
+
+
+def test_sentences_name_commands_only_through_hints() -> None:
+    """Or the command would reach the default cluster."""
+    assert {sentence for sentence in list_printed() if COMMAND.search(sentence)} == {
+        "etcdtui restore",  # the first line of a script's output
+        "etcdtui backup",  # in a replacement, which only the dashboard runs
+        "not created, as that would run it again. etcdtui extract prints it",
+    }
+
+
+def test_no_hint_is_worded_on_import() -> None:
+    worded = re.compile(r"\{(?:Read|Write)Key\.|\b(?:pick|name_(?:key|command|page|diagnosis|repair))\(")
+    statements = [
+        ast.unparse(statement)
+        for file in FILES
+        for statement in ast.parse(file.read_text(encoding="utf-8")).body
+        if isinstance(statement, ast.Assign | ast.AnnAssign)
+    ]
+    assert list(filter(worded.search, statements)) == []
+
+
+@pytest.mark.parametrize("key", [*ReadKey, *WriteKey])
+def test_key_becomes_a_command_that_exists(key: ReadKey | WriteKey) -> None:
+    with word_hints(()):
+        first, second, *_ = str(key).split()
+    assert second in COMMANDS if first == "etcdtui" else find_name(first.removeprefix(":"))
+
+
+def test_no_usual_step_names_a_key_on_the_command_line() -> None:
+    assert word_step(Cause.BUSY) == "Wait, then diagnose again (r). Do not restart etcd"
+    with word_hints(()):
+        assert [step for step in map(word_step, Cause) if KEY.search(step)] == []
 
 
 @pytest.mark.parametrize(
-    ("written", "printed"),
+    ("advise", "dashboard", "command_line"),
     [
-        ("F on m-1.example: start etcd.", "Start etcd: etcdtui fix m-1.example"),
-        ("m2 comes first. F on m2: start etcd.", "m2 comes first. Start etcd: etcdtui fix m2"),
-        ("enter: diagnose m2. Do not remove it.", "See why: etcdtui diagnose m2. Do not remove it."),
-        ("b: take one and copy it off.", "Take one and copy it off: etcdtui backup"),
-        ("Stopped. :resume continues there.", "Stopped. etcdtui resume continues there."),
-        ("Abandon this run (:resume).", "Abandon this run (:resume in the dashboard)."),
-        ("Start m2: F on its row (no data loss).", "Start m2: etcdtui fix NODE (no data loss)."),
-        ("Repair m2 and m3: enter on each row.", "Repair m2 and m3: etcdtui diagnose."),
-        ("F: start etcd.", "Start etcd: etcdtui fix NODE"),
-        ("Stopped at “Mode: R”. :resume continues.", "Stopped at “Mode: R”. etcdtui resume continues."),
-        ("enter: details", ""),
+        (
+            lambda: advise_repair("start etcd", False, "m-1.example"),
+            "F on m-1.example: start etcd.",
+            "Start etcd: etcdtui fix m-1.example",
+        ),
+        (
+            lambda: advise_repair("start etcd", True, "m2"),
+            "enter on m2: how to start etcd.",
+            "How to start etcd: etcdtui diagnose m2",
+        ),
+        (
+            lambda: advise_diagnosis("m2", "Do not remove it."),
+            "enter: diagnose m2. Do not remove it.",
+            "Do not remove it. See why: etcdtui diagnose m2",
+        ),
+        (
+            lambda: advise_diagnosis("m2 (10.0.0.2)"),
+            "enter: diagnose m2 (10.0.0.2).",
+            "See why: etcdtui diagnose 'm2 (10.0.0.2)'",
+        ),
+        (lambda: WriteKey.BACKUP.to("take one", False), "b: take one.", "Take one: etcdtui backup"),
+        (
+            lambda: WriteKey.BACKUP.to("take one", True),
+            ":help backup: how to take one.",
+            "How to take one: etcdtui help backup",
+        ),
+        (lambda: str(WriteKey.ABANDON), ":resume", ":resume in the dashboard"),
     ],
 )
-def test_advice_keeps_its_meaning_and_its_node(written: str, printed: str) -> None:
-    assert name_commands(written) == printed
-
-
-@pytest.mark.parametrize(
-    "text",
-    [
-        "system:backups may not list /a/:space",
-        "https://[::1]:2379 refuses",
-        "chown -R core:core b",
-        'its log: {"key":"a :space", "state": F}, state: F',
-        "    log: enter: details (R)",
-        "Last output: “state: X, see :help”.",
-    ],
-)
-def test_names_addresses_and_commands_stay_as_they_are(text: str) -> None:
-    assert name_commands(text) == text
+def test_advice_keeps_its_meaning_and_its_node(advise, dashboard: str, command_line: str) -> None:
+    with word_hints(()):
+        assert advise() == command_line
+        with word_hints(None):
+            assert advise() == dashboard
+    assert advise() == dashboard
 
 
 @pytest.mark.parametrize(
@@ -128,15 +156,20 @@ def test_names_addresses_and_commands_stay_as_they_are(text: str) -> None:
     ],
 )
 @pytest.mark.parametrize(
-    "advice", ["F on m2: start etcd.", "enter: diagnose m2.", "b: take one.", "Go on: etcdtui resume run-1"]
+    "advise",
+    [
+        lambda: advise_repair("start etcd", False, "m2"),
+        lambda: advise_diagnosis("m2"),
+        lambda: WriteKey.BACKUP.to("take one", False),
+        lambda: f"Read it: {ReadKey.JOURNAL}",
+        lambda: f"Continue it: {name_command('resume', 'run-1')}",
+    ],
 )
-def test_advised_command_reaches_the_cluster_that_was_asked(advice: str, where: tuple[str, ...]) -> None:
-    with aim_advice(where):
-        printed = name_commands(advice)
-        assert name_commands(printed) == printed
-    words = shlex.split(printed.partition(": etcdtui ")[2])
+def test_advised_command_reaches_the_cluster_that_was_asked(advise, where: tuple[str, ...]) -> None:
+    with word_hints(where):
+        words = shlex.split(advise().partition(": etcdtui ")[2])
     assert list_where(_parser(words).parse_args(words)) == where
-    assert where[0] not in name_commands(advice)
+    assert where[0] not in advise()
 
 
 def test_advice_of_a_command_carries_its_options(capsys: pytest.CaptureFixture[str]) -> None:

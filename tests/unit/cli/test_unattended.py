@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.cli.headless import ON_SCREEN, Console, run
+from etcdtui.cli.headless import Console, run
 from etcdtui.errors import NotAllowed
 from etcdtui.local_files import Moved
 from etcdtui.model.cluster.quorum import CheckResult
@@ -28,6 +28,8 @@ from etcdtui.terminal_output import fitted, say
 from tests.procedures import QUICK, FakeJobs, FakeWorld, check_step, job_step, procedure, yes
 from tests.unit.procedures.engine.test_engine_work import work_step
 from tests.waiting import GIVE_UP
+
+ON_SCREEN = "Only a person decides that: start etcdtui, and continue there."
 
 
 class Terminal(io.StringIO):

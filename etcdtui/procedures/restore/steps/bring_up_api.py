@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.openshift.api_objects import NODES
 from etcdtui.openshift.api_ready import parse_ready, ready_script
 from etcdtui.procedures.engine.changes import Change
@@ -44,7 +45,7 @@ def etcd_step(decided: RestoreDecision) -> Step:
             ETCD_WITHIN,
             usual_seconds=60.0,
             alternatives=f"Keep waiting, or read its log on {host} (sudo crictl ps -a, sudo crictl logs ID). "
-            "To undo the restore: stop here, then :undo.",
+            f"To undo the restore: stop here, then {WriteKey.UNDO_RESTORE}.",
         ),
         estimate=60.0,
         skippable=False,

@@ -14,7 +14,7 @@ from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Examine, Failure, StepContext
 from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.host_state import HostState, in_crictl, state_of
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP, UNDO, ended, heard
+from etcdtui.procedures.restore.script_output import SCRIPT_STEP, advise_undo, ended, heard
 from etcdtui.text import listed
 
 
@@ -31,11 +31,11 @@ def examine(decided: RestoreTargets, script: str = releases.RESTORE) -> Examine:
         except EtcdTuiError as exc:
             return Failure(f"{how} {progress.sentence} The state of the host is unknown: {exc.message}")
         if not restored_starts(decided, state):
-            return Failure(f"{how} {progress.sentence} {_running(decided, state)} {UNDO}")
+            return Failure(f"{how} {progress.sentence} {_running(decided, state)} {advise_undo()}")
         then = "" if decided.etcd_only else ", then missing manifests are copied back"
         return Failure(
             f"The restored etcd was started on {decided.recovery.host}, though the script failed. Continue: "
-            f"etcd is checked next{then}. {how} {UNDO}",
+            f"etcd is checked next{then}. {how} {advise_undo()}",
             retry=False,
             onward=f"{how} The restored etcd was started all the same, and does not answer yet.",
         )
@@ -48,7 +48,7 @@ def left(world: StepContext, decided: RestoreTargets) -> CheckResult:
     """The state after the script was cancelled."""
     told = heard(world.output_of(SCRIPT_STEP))
     now = _running(decided, state_of(decided, decided.recovery, world))
-    return CheckResult(False, f"{told.sentence} {now} {UNDO}")
+    return CheckResult(False, f"{told.sentence} {now} {advise_undo()}")
 
 
 @deferred

@@ -14,6 +14,7 @@ from etcdtui.model.cluster.key_hashes import Sameness
 from etcdtui.model.cluster.platform import OPERATORS
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
     NEXT_STEPS,
@@ -242,8 +243,8 @@ def next_steps(decided: RestoreTargets) -> list[str]:
     them = "it" if len(decided.off) == 1 else "them"
     rebuild = (
         f"Rebuild {off} with empty disks. Keep {them} off until then.",
-        "Approve the certificate requests: :csr, twice for each node",
-        "Take a backup: b",
+        f"Approve the certificate requests: {WriteKey.REQUESTS}, twice for each node",
+        f"Take a backup: {WriteKey.BACKUP}",
     )
     kept = [f"{clean(decided.safety_copy)} on {decided.recovery.host}"]
     kept += [f"{decided.data_aside(master)} on {master.host}" for master in decided.reached]
@@ -257,7 +258,7 @@ def what_is_left(decided: RestoreTargets, world: StepContext) -> list[str]:
     if decided.off:
         said.append(
             f"Keep {listed([m.host for m in decided.off])} off until rebuilt with empty disks; then approve "
-            "the certificate requests (:csr), and take a backup.",
+            f"the certificate requests ({WriteKey.REQUESTS}), and take a backup.",
         )
     if past.behind:
         left = "; ".join(f"{name} ({how})" for name, how in to_restart(decided, world).items())

@@ -6,6 +6,7 @@ import shlex
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.openshift import releases
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostJob, Step, StepContext
@@ -16,12 +17,17 @@ from etcdtui.procedures.restore.script_progress import watch
 from etcdtui.procedures.restore.steps.bring_up_api import ETCD_WITHIN
 from etcdtui.procedures.restore.steps.check_etcd import access_of, alone
 from etcdtui.procedures.restore.steps.failed_script import examine, left, started_already
-from etcdtui.procedures.restore.steps.run_script import ANEW, ran_through, safe_steps, safety_copy_matches
+from etcdtui.procedures.restore.steps.run_script import (
+    advise_new_plan,
+    ran_through,
+    safe_steps,
+    safety_copy_matches,
+)
 from etcdtui.procedures.restore.steps.script_changes import (
-    HALFWAY,
     changed_by_script,
     script_changes,
     script_estimate,
+    warn_of_stop,
 )
 from etcdtui.procedures.states import GateKind
 from etcdtui.refusals import Refusal
@@ -53,7 +59,7 @@ def _run(decided: QuorumDecision) -> Step:
             f"Continue {decided.cluster} with the data of {host} alone? Lost: {decided.lost.rstrip('.')}.",
             facts=(
                 ("Data", f"revision {grouped(decided.revision)}"),
-                ("Undo", ":undo, as long as the copied data is kept"),
+                ("Undo", f"{WriteKey.UNDO_RESTORE}, as long as the copied data is kept"),
             ),
             command=shlex.join((*recovery.layout.sudo, decided.script)),
             action="Restore",
@@ -68,7 +74,7 @@ def _run(decided: QuorumDecision) -> Step:
         ),
         verify=Goal(ran_through(decided, releases.QUORUM_RESTORE), 1.0),
         already_done=started_already(decided),
-        cancel=HALFWAY,
+        cancel=warn_of_stop(),
         skippable=False,
         estimate=script_estimate(decided),
         changes=script_changes(decided),
@@ -83,7 +89,7 @@ def _has_data(world: StepContext, decided: QuorumDecision) -> CheckResult:
     if not state_of(decided, recovery, world).data:
         return CheckResult(
             False,
-            f"{recovery.host} has no {recovery.data}: etcd would start empty. {ANEW}",
+            f"{recovery.host} has no {recovery.data}: etcd would start empty. {advise_new_plan()}",
             code=Refusal.FILE_CHANGED,
         )
     runner, sudo = world.runner(recovery.host), recovery.layout.sudo
@@ -92,7 +98,7 @@ def _has_data(world: StepContext, decided: QuorumDecision) -> CheckResult:
     except EtcdTuiError as exc:
         return CheckResult(
             False,
-            f"The data of {recovery.host} cannot be read: {exc.message} {ANEW}",
+            f"The data of {recovery.host} cannot be read: {exc.message} {advise_new_plan()}",
             code=Refusal.FILE_CHANGED,
         )
     at = grouped(found.revision)
@@ -100,7 +106,7 @@ def _has_data(world: StepContext, decided: QuorumDecision) -> CheckResult:
         return CheckResult(
             False,
             f"The data of {recovery.host} is at revision {at}, and was at "
-            f"{grouped(decided.revision)}: it is not the same. {ANEW}",
+            f"{grouped(decided.revision)}: it is not the same. {advise_new_plan()}",
             code=Refusal.FILE_CHANGED,
         )
     return CheckResult(True, f"The data of {recovery.host} is at revision {at}.")

@@ -11,6 +11,7 @@ from typing import Any
 from etcdtui.model.cluster.health import in_words, judge
 from etcdtui.model.cluster.platform import OperatorFacts
 from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.openshift import oc_command as oc
 from etcdtui.openshift import operators
 from etcdtui.procedures.engine.changes import Change
@@ -79,7 +80,10 @@ def _guard_off() -> Step:
         ask=None,
         estimate=5.0,
         changes=(
-            Change("the quorum guard was turned off", ":guard turns it on again, as does a later start"),
+            Change(
+                "the quorum guard was turned off",
+                f"{WriteKey.QUORUM_GUARD} turns it on again, as does a later start",
+            ),
         ),
     )
 

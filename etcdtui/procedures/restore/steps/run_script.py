@@ -13,6 +13,7 @@ from etcdtui.etcd.snapshot.verify_resources import prove_resources
 from etcdtui.local_files import Moved
 from etcdtui.model.backups.origin import RunningCluster, identify
 from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.backup.copy_to_host import copy_to_host
 from etcdtui.procedures.backup.manifests import correct
 from etcdtui.procedures.engine.changes import Change, Changed
@@ -36,10 +37,10 @@ from etcdtui.procedures.restore.script_progress import watch
 from etcdtui.procedures.restore.steps.failed_script import examine, left, started_already
 from etcdtui.procedures.restore.steps.script_changes import (
     COPY_RATE,
-    HALFWAY,
     changed_by_script,
     script_changes,
     script_estimate,
+    warn_of_stop,
 )
 from etcdtui.procedures.restore.steps.stale_watches import lost_by_now
 from etcdtui.procedures.restore.steps.stop_hosts import may_stop, stop_pod
@@ -59,7 +60,6 @@ _COPY = script("restore/copy")
 _LIST = 'ls -A -- "$1"'
 
 _SAFE = script("restore/safety_copy")
-ANEW = "Stop here, then :undo, and plan again."
 
 
 def copy_to_host_steps(decided: RestoreDecision) -> tuple[Step, ...]:
@@ -158,7 +158,7 @@ def run_steps(decided: RestoreDecision) -> tuple[Step, ...]:
                 exactly_the_pair(decided),
             ),
             already_done=started_already(decided),
-            cancel=HALFWAY,
+            cancel=warn_of_stop(),
             verify=Goal(ran_through(decided, "cluster-restore.sh"), 1.0),
             skippable=False,
             estimate=script_estimate(decided),
@@ -176,7 +176,7 @@ def _gate(decided: RestoreDecision, lost: str) -> Gate:
         f"Restore {decided.named} to {backup.when}? You lose {lost.rstrip('.')}.",
         facts=(
             ("Backup", f"{backup.stamp}, verified, revision {grouped(backup.revision)}"),
-            ("Undo", ":undo, as long as the copied data is kept"),
+            ("Undo", f"{WriteKey.UNDO_RESTORE}, as long as the copied data is kept"),
         ),
         command=shlex.join(command(decided)),
         action="Restore",
@@ -296,7 +296,7 @@ def safety_copy_matches(world: StepContext, decided: RestoreTargets) -> CheckRes
         return CheckResult(
             False,
             f"{recovery.data} on {host} is already that of this restore: the script is not run over it. "
-            "Stop here, then :undo restores the old data.",
+            f"Stop here, then {WriteKey.UNDO_RESTORE} restores the old data.",
         )
     if state.kept and (state.data or not state.safe):
         # The script would delete it, and an undo would take it for the data before this restore.
@@ -310,7 +310,7 @@ def safety_copy_matches(world: StepContext, decided: RestoreTargets) -> CheckRes
         if state.data:
             return CheckResult(
                 False,
-                f"There is no copy in {decided.safety_copy} on {host}. {ANEW}",
+                f"There is no copy in {decided.safety_copy} on {host}. {advise_new_plan()}",
                 code=Refusal.FILE_CHANGED,
             )
         return CheckResult(True, f"{host} has no etcd data to copy.", {"no_data": True})
@@ -328,7 +328,7 @@ def safety_copy_matches(world: StepContext, decided: RestoreTargets) -> CheckRes
     if copy.position != data.position or copy.size != data.size:
         return CheckResult(
             False,
-            f"The copy in {decided.safety_copy} on {host} differs from the data. {ANEW}",
+            f"The copy in {decided.safety_copy} on {host} differs from the data. {advise_new_plan()}",
             code=Refusal.FILE_CHANGED,
         )
     return CheckResult(
@@ -347,3 +347,7 @@ def ran_through(world: StepContext, decided: RestoreTargets, script: str) -> Che
         why = told.trouble or "it never started the restore pod"
         return CheckResult(False, f"{script} on {host} ended with exit code 0, but {why}. {told.sentence}")
     return CheckResult(True, f"{script} on {host} is done. {told.sentence} etcd does not answer yet.")
+
+
+def advise_new_plan() -> str:
+    return f"Stop here, then {WriteKey.UNDO_RESTORE}, and plan again."

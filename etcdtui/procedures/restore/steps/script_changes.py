@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
+from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.engine.changes import Change, Changed
 from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreTargets
@@ -13,7 +14,6 @@ from etcdtui.procedures.restore.script_output import ScriptProgress, heard
 from etcdtui.procedures.restore.steps.moved_files import DATA, data_moved, manifest_moved
 
 COPY_RATE = 100 << 20  # bytes per second for a copy within a host, for estimates
-HALFWAY = "The script stops halfway. To undo what it did: :undo."
 
 
 def script_estimate(decided: RestoreTargets) -> float:
@@ -25,7 +25,7 @@ def script_changes(decided: RestoreTargets) -> tuple[Change, ...]:
     """The changes of a completed script."""
     if isinstance(decided, QuorumDecision):
         said = f"etcd continues in the old data; a copy of before is in {decided.previous_data}"
-        undo, recovery = "the copy is put back by :undo alone", decided.recovery
+        undo, recovery = f"the copy is put back by {WriteKey.UNDO_RESTORE} alone", decided.recovery
         places = (decided.previous_data,)
         return (Change(said, undo, recovery.host, turn=DATA, path=recovery.data, places=places),)
     return (_data(decided), *_manifests(decided))
@@ -73,7 +73,9 @@ def _running(decided: RestoreTargets, name: str) -> Change:
             f"; it moves manifests to {decided.moved_manifests} and the old data to {decided.previous_data}"
         )
     return Change(
-        said, "first resume this restore (:resume), until the script has ended", decided.recovery.host
+        said,
+        f"first resume this restore ({WriteKey.RESUME}), until the script has ended",
+        decided.recovery.host,
     )
 
 
@@ -85,3 +87,7 @@ def _moved(decided: RestoreTargets, progress: ScriptProgress, *, ok: bool) -> It
         yield replace(_data(decided), sure=progress.destroyed)
     for pod, change in zip((p for p in decided.pods if p != "etcd"), _manifests(decided), strict=True):
         yield replace(change, sure=progress.destroyed or pod in progress.stopped)
+
+
+def warn_of_stop() -> str:
+    return f"The script stops halfway. To undo what it did: {WriteKey.UNDO_RESTORE}."

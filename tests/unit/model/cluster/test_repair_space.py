@@ -89,7 +89,7 @@ def test_the_next_does_not_begin_before_the_last_follows_again(tmp_path: Path) -
         (without(3), "masternode3 is down"),
         (sized(10, 10, 10, raft_index=90_000, raft_applied=10), "behind the leader"),
         (sized(10, 10, 10, errors=("memberID:162 alarm:CORRUPT ",)), "has an alarm"),
-        (sized(99, 99, 99, errors=NOSPACE), "etcdtui fix masternode2"),
+        (sized(99, 99, 99, errors=NOSPACE), "F on masternode2"),
     ],
 )
 def test_refusals_name_their_reason(view: ClusterView, words: str) -> None:

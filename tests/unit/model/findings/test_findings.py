@@ -196,7 +196,7 @@ def test_slow_disks_of_several_members_are_one_finding() -> None:
     view = with_endpoints(flushing(1, 0.6), flushing(2, 0.812), flushing(3, 0.6))
     (told,) = [f for f in found(view) if f.severity is Severity.WARNING]
     assert told.sentence == "Slow disks (up to 812 ms): masternode1, masternode2 and masternode3."
-    assert told.member_id == 0xA2 and told.next_step.startswith("enter: diagnose masternode2, the slowest")
+    assert told.member_id == 0xA2 and told.next_step.startswith("enter: diagnose masternode2. It is the")
     assert "masternode3: WAL fsync p99 600 ms" in told.evidence and "storage that they share" in told.evidence
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.cli.headless import DEFRAG_ON_SCREEN, Console
+from etcdtui.cli.headless import Console
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.backups.locations import HERE, LocationView
@@ -271,7 +271,8 @@ def test_defrag_during_a_disturbance_runs_after_typing_but_not_with_yes(facts, c
     plan = world.plan()
     assert [risk.key for risk in plan.decided.accept] == [code]
     ending, lines = world.run(plan, tmp_path / "yes")
-    assert (ending, world.changes) == (Ending.CANCELLED, []) and lines[-1].endswith(DEFRAG_ON_SCREEN)
+    assert (ending, world.changes) == (Ending.CANCELLED, [])
+    assert lines[-1].endswith("type :defrag in the dashboard.")
     assert world.confirm_all(plan, tmp_path)[0].ending is Ending.DONE
     assert resume(Journal(tmp_path).read(plan.id)).decided.accept == plan.decided.accept
 

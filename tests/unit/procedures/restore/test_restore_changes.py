@@ -20,9 +20,9 @@ from etcdtui.procedures.reports.run_text import in_full
 from etcdtui.procedures.restore import undo_plan as restore_undo
 from etcdtui.procedures.restore.change_report import (
     NOTHING,
-    ONWARD,
-    UNDO,
     UNREADABLE,
+    advise_resuming,
+    advise_undoing,
     changes,
     in_short,
     lines,
@@ -104,7 +104,10 @@ def test_each_move_is_told_with_its_host_and_the_exact_way_back(tmp_path: Path) 
     assert said[1] == "  masternode1" and to_put_back(run)
     assert said.index(f"      undo: {data.undo}") < said.index(f"      undo: {manifest.undo}")
     assert ":undo" in said[-1]
-    assert in_short(made(), history_of(run.entries)) == f"{UNDO} On masternode1: moved to {ASIDE} and {DATA}."
+    assert (
+        in_short(made(), history_of(run.entries))
+        == f"{advise_undoing()} On masternode1: moved to {ASIDE} and {DATA}."
+    )
 
 
 def test_the_way_back_that_is_told_really_leads_back(tmp_path: Path) -> None:
@@ -350,7 +353,7 @@ def test_after_a_quorum_restore_the_copy_is_what_was_before(tmp_path: Path) -> N
     assert to_put_back(run)
     assert planned.changed is not None
     short = planned.changed(planned, history_of(run.entries))
-    assert short.startswith(f"{UNDO} On {told[0].host}: a copy of its data is in ")
+    assert short.startswith(f"{advise_undoing()} On {told[0].host}: a copy of its data is in ")
     (running,) = changes(run_of(tmp_path / "2", *began("restore"), procedure=planned))
     assert running.what.endswith("may still run") and ":resume" in running.undo
 
@@ -371,10 +374,11 @@ def test_what_a_way_back_has_changed_is_told_and_it_is_gone_on_with(tmp_path: Pa
     assert (data.host, data.clause) == ("masternode1", "/var/lib/etcd/member was put back")
     assert manifest.clause == "perhaps /etc/kubernetes/manifests/etcd-pod.yaml was put back"
     said = lines(run)
-    assert f"  {ONWARD} By hand: " in said[-1] and ":undo" not in said[-1]
+    assert f"  {advise_resuming()} By hand: " in said[-1] and ":undo" not in said[-1]
     assert back.changed is not None
     assert back.changed(back, history_of(run.entries)) == (
-        f"{ONWARD} On masternode3: moved to {new}. On masternode1: {data.clause}; {manifest.clause}."
+        f"{advise_resuming()} On masternode3: moved to {new}. "
+        f"On masternode1: {data.clause}; {manifest.clause}."
     )
     refused = ended("data masternode1", "nothing to be put back", status=1)
     assert changes(run_of(tmp_path / "2", *refused, procedure=back)) == ()
@@ -402,7 +406,7 @@ def test_a_restore_that_ends_before_its_time_says_so(tmp_path: Path) -> None:
     world = FakeWorld(None, runner)
     finished, _ = fakes.run(short, Journal(tmp_path), UserAnswer(Choice.STOP), world=world)
     assert finished.ending is Ending.FAILED
-    assert f"{UNDO} On masternode1: moved to {ASIDE}." in finished.sentence
+    assert f"{advise_undoing()} On masternode1: moved to {ASIDE}." in finished.sentence
 
 
 # -- the way back, planned
