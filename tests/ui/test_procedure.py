@@ -189,6 +189,14 @@ async def test_nothing_is_asked_ahead_where_the_question_depends_on_the_checks()
         assert typed(it) == "nothing is asked for" and "c Stop the backup" in it.text
 
 
+async def test_step_with_a_warning_has_no_check_mark() -> None:
+    async with driven() as it:
+        await at_the_gate(it)
+        await it.emit([StepChanged("take", StepState.DONE, "1 refused.", warning="1 refused.")])
+        (line,) = [line for line in it.text.splitlines() if "▲  2" in line]
+        assert "warning" in line and "✓  1" in it.text
+
+
 async def test_what_is_done_and_has_left_something_is_not_shown_as_whole() -> None:
     async with driven() as it:
         await at_the_gate(it)

@@ -16,7 +16,16 @@ from etcdtui.openshift.objects.backup_objects import read_objects
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
 from etcdtui.procedures.engine.patience import patiently
-from etcdtui.procedures.engine.procedure import LEFT, NEXT_STEPS, Gate, LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.engine.procedure import (
+    LEFT,
+    NEXT_STEPS,
+    WARNING,
+    Gate,
+    LocalWork,
+    Reporter,
+    Step,
+    StepContext,
+)
 from etcdtui.procedures.recover import text
 from etcdtui.procedures.recover.bodies import Body, refer_to
 from etcdtui.procedures.recover.create import create_object
@@ -177,7 +186,8 @@ def _create(
     back = len(items) - len(refused)
     counts = {"created": back - existed, "there already": existed, "refused": len(refused)}
     sentence = ", ".join(f"{grouped(count)} {word}" for word, count in counts.items() if count)
-    return CheckResult(True, f"{sentence}.", {"back": back, "refused": refused, "renewed": renewed})
+    facts = {"back": back, "refused": refused, "renewed": renewed}
+    return CheckResult(True, f"{sentence}.", (facts | {WARNING: f"{sentence}."}) if refused else facts)
 
 
 @precheck(Refusal.ALL_REFUSED)

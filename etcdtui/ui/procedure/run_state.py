@@ -26,6 +26,7 @@ class StepRecord:
 
     state: StepState = StepState.TO_COME
     sentence: str = ""
+    warning: str = ""  # of a step that is done
     choices: tuple[Choice, ...] = ()
     gate: Gate | None = None  # its question, made when it was reached
     output: list[tuple[str, bool]] = field(default_factory=list)  # (line, from stderr)
@@ -170,7 +171,7 @@ class ShownRun:
         elif event.state in {StepState.DONE, StepState.FAILED, StepState.SKIPPED, StepState.CANCELLED}:
             record.elapsed, record.told, record.ran = record.ran + so_far, 0.0, 0.0
         record.state, record.sentence, record.choices = event.state, event.sentence, event.choices
-        record.gate = event.gate
+        record.gate, record.warning = event.gate, event.warning
         record.awaiting = ""
         record.asked, record.answered = self.clock(), False
 

@@ -39,6 +39,8 @@ def _row(run: ShownRun, phase: Phase, number: int, title: str, column: int, room
         sign = " "
     strong = state in ACTIVE and not left
     note = "not run" if left else _note(run, phase, state)
+    if state is StepState.DONE and any(run.records[step.key].warning for step in phase.steps):
+        sign, role, note = "▲", Role.WARN, f"warning  {note}".rstrip()
     note = f"{' ' * GAP}{note}" if note else ""
     return (
         (f" {sign} ", role),

@@ -13,6 +13,7 @@ from etcdtui.model.backups.host_files import FoundFile, join
 from etcdtui.model.backups.locations import HERE, BackupCopy, LocationView
 from etcdtui.model.readings import Reading
 from etcdtui.procedures import registry
+from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.recover import plan, steps
 from etcdtui.procedures.recover.decision import Fate
@@ -142,6 +143,13 @@ def test_refused_object_is_reported_and_the_others_go_on(world, error):
     assert finished.ending is Ending.DONE and finished.left
     assert "webhook says no" in finished.next_steps[0]
     assert world.list_created() == ["shop", "reader", "data", "web", "one"]
+
+
+def test_step_warns_if_an_object_is_refused(world):
+    world.reject("db", Invalid("webhook says no"))
+    _, human = run(world.plan(), world.journal, world=world, human=Confirmer(), within=60)
+    warned = [event for event in human.events if isinstance(event, StepChanged) and event.warning]
+    assert [(event.step, event.warning) for event in warned] == [("create settings", "1 refused.")]
 
 
 def test_run_stops_if_the_namespace_is_refused(world):
