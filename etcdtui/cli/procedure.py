@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from etcdtui.cli.cluster import cluster_config
 from etcdtui.cli.options import Commands, Shared
-from etcdtui.cli.plan_text import show
+from etcdtui.cli.runs.plan_text import show
 from etcdtui.cli.session import GOOD, NONE, SHORT, member_called, opened, print_refusal, run_to_end
 from etcdtui.errors import NotAllowed, NothingToDo
 from etcdtui.terminal_output import fitted, tell

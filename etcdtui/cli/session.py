@@ -113,7 +113,7 @@ def run_to_end(
     procedure: Procedure, operations: Operations, *, yes: bool, as_json: bool, verbose: bool
 ) -> int:
     """Run a procedure to its end. Exit codes 0: done; 1: done, but less than planned; 2: not done."""
-    from etcdtui.cli.headless import Console, run
+    from etcdtui.cli.runs.headless import Console, run
     from etcdtui.procedures.states import Ending
 
     console = Console(procedure, yes=yes, as_json=as_json, verbose=verbose)

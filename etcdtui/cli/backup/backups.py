@@ -179,7 +179,7 @@ def prune(config: ClusterConfig, *, yes: bool, as_json: bool, verbose: bool = Fa
     """Exit codes 0: everything that may be removed is; 1: something may be removed, but --yes is missing; 2:
     a removal failed, or a location with a rule could not be listed."""
     from etcdtui.cli.backup import backups_text as listing
-    from etcdtui.cli.headless import Console, run
+    from etcdtui.cli.runs.headless import Console, run
     from etcdtui.procedures.backup.prune_plan import PruneRequest
     from etcdtui.procedures.backup.prune_steps import rules_of
     from etcdtui.procedures.states import Ending

@@ -9,8 +9,8 @@ from etcdtui.model.backups.locations import Backup
 from etcdtui.model.backups.origin import RunningCluster
 from etcdtui.model.cluster.backup_inventory import identity_of
 from etcdtui.model.cluster.growth_rate import growing
-from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.identity_key import IdentityKey
 
 DAY = 86400.0
 WINDOW = 30 * DAY  # seconds of history that the growth rate is computed from

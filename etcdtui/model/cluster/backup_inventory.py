@@ -7,8 +7,8 @@ from functools import lru_cache
 
 from etcdtui.model.backups.locations import HERE, Backup, BackupCopy, Location, LocationKind
 from etcdtui.model.backups.origin import RunningCluster
-from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.identity_key import IdentityKey
 from etcdtui.text import clean, listed
 
 

@@ -13,7 +13,6 @@ from etcdtui.model.backups.listing import ARRIVING
 from etcdtui.model.backups.locations import Backup, BackupCopy, Location, LocationKind, LocationView
 from etcdtui.model.backups.time_taken import HostClock
 from etcdtui.model.cluster.history import History
-from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.latency import SLOW_FLUSH, LatencySeries, ReadTimes
 from etcdtui.model.cluster.platform import ApiFacts, HostFacts
 from etcdtui.model.cluster.probe import Probe
@@ -21,6 +20,7 @@ from etcdtui.model.cluster.profile import Audit, Profile
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.recorded import Recorded
 from etcdtui.model.cluster_version import ClusterVersion
+from etcdtui.model.identity_key import IdentityKey
 from etcdtui.model.members import DiskMetrics, EndpointStatus, Member, MemberList
 from etcdtui.model.readings import Reading
 

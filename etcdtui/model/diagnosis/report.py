@@ -8,7 +8,6 @@ from functools import lru_cache
 
 from etcdtui.model.cluster.certificate_expiry import expiring
 from etcdtui.model.cluster.health import Level, judge
-from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.cause_rules import clock, diagnose
@@ -31,6 +30,7 @@ from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.layers import Layer, Outcome, layers_of
 from etcdtui.model.diagnosis.next_leader import find_quick_heir
 from etcdtui.model.hints import name_key
+from etcdtui.model.identity_key import IdentityKey
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.text import clean, listed
 

@@ -11,12 +11,12 @@ from etcdtui.model.backups.listing import is_manifest
 from etcdtui.model.backups.locations import Backup, BackupCopy, Location, LocationKind, LocationView
 from etcdtui.model.cluster.backup_inventory import last_proven, looked_in, owed_anywhere
 from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.findings.host_backups import none_found, take_one
 from etcdtui.model.hints import name_command, pick
+from etcdtui.model.identity_key import IdentityKey
 from etcdtui.model.write_keys import WriteKey
 
 SENDING = 900.0  # seconds after its verification in which a backup may still be uploading

@@ -6,7 +6,7 @@ import io
 import json
 from pathlib import Path
 
-from etcdtui.cli.headless import Console
+from etcdtui.cli.runs.headless import Console
 from etcdtui.procedures.engine.procedure import Goal
 from etcdtui.procedures.journal.writer import Journal
 from tests.procedures import FakeJobs, check_step, job_step, procedure, run, yes

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.cli.run_lines import RunLines
+from etcdtui.cli.runs.run_lines import RunLines
 from etcdtui.procedures.engine.events import Finished, Output, Progress, StepChanged
 from etcdtui.procedures.engine.procedure import Gate
 from etcdtui.procedures.states import Ending, GateKind, StepState

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.cli.headless import Console, run
+from etcdtui.cli.runs.headless import Console, run
 from etcdtui.errors import NotAllowed
 from etcdtui.local_files import Moved
 from etcdtui.model.cluster.quorum import CheckResult

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.cli.plan_text import show
+from etcdtui.cli.runs.plan_text import show
 from etcdtui.errors import Invalid, NotAllowed, WriteUnconfirmed
 from etcdtui.local_files import sha256_of
 from etcdtui.model.backups.host_files import FoundFile, join

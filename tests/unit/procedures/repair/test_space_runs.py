@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.cli.headless import Console
+from etcdtui.cli.runs.headless import Console
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.backups.locations import HERE, LocationView

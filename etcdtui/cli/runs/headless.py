@@ -19,7 +19,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import Protocol, TextIO
 
-from etcdtui.cli.run_lines import RunLines
+from etcdtui.cli.runs.run_lines import RunLines
 from etcdtui.model.hints import name_command
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
