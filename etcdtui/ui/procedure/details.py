@@ -15,7 +15,7 @@ from etcdtui.ui.page import TextPage
 from etcdtui.ui.procedure.facts import command_of
 from etcdtui.ui.procedure.run_state import ShownRun
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
-from etcdtui.ui.rendering.symbols import STEP, sign_of
+from etcdtui.ui.rendering.symbols import STEP, WARNED, sign_of
 from etcdtui.ui.widgets.clipboard import copy_text
 
 OUTPUT = 200  # last lines of output that are shown
@@ -39,7 +39,7 @@ def details(run: ShownRun, phase: Phase) -> list[Paragraph]:
 
 def _step(run: ShownRun, step: Step) -> list[Paragraph]:
     record = run.records[step.key]
-    sign, role = STEP[record.state]
+    sign, role = WARNED if record.warning else STEP[record.state]
     out = [Paragraph(((f"{sign} ", role), (clean(step.title, 200), Role.STRONG)), 2)]
     if record.sentence and not record.checked and record.sentence != step.why:
         out.append(_labelled("result", clean(record.sentence, 4000)))

@@ -10,7 +10,7 @@ from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.text import age, clean
 from etcdtui.ui.procedure.run_state import ACTIVE, ShownRun
 from etcdtui.ui.rendering.styled_text import Paragraph, Role, Span, fit
-from etcdtui.ui.rendering.symbols import STEP
+from etcdtui.ui.rendering.symbols import STEP, WARNED
 from etcdtui.ui.widgets.item_list import Item
 
 TITLE = 52  # longest title, in cells
@@ -40,7 +40,7 @@ def _row(run: ShownRun, phase: Phase, number: int, title: str, column: int, room
     strong = state in ACTIVE and not left
     note = "not run" if left else _note(run, phase, state)
     if state is StepState.DONE and any(run.records[step.key].warning for step in phase.steps):
-        sign, role, note = "▲", Role.WARN, f"warning  {note}".rstrip()
+        (sign, role), note = WARNED, f"warning  {note}".rstrip()
     note = f"{' ' * GAP}{note}" if note else ""
     return (
         (f" {sign} ", role),

@@ -54,6 +54,7 @@ STEP = {
     StepState.SKIPPED: ("–", Role.MUTED),
     StepState.CANCELLED: ("✗", Role.WARN),
 }
+WARNED = ("▲", Role.WARN)  # a step that is done with a warning
 
 
 def state_words(row: MemberHealth, now: float) -> str:
