@@ -38,17 +38,17 @@ def report_bottlenecks(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
         # A victim yields to its culprit, and of two with the same trouble the second to the first.
         earlier = rows if seen.cause is Cause.WAITS else rows[: rows.index(row)]
         causes = [bottleneck_key(one.member) for one in earlier if one.member.label in blamed]
-        step = seen.step or word_step(seen.cause)
+        step = f"{seen.step or word_step(seen.cause)}."
         if seen.cause in BY_CLIENTS and not seen.step:
             audit = name_command("diagnose --audit", name)
-            step = pick(f"enter: diagnose {name}, then a names the account", f"Name the account: {audit}")
+            step = pick(f"enter: diagnose {name}, then a names the account.", f"Name the account: {audit}")
         yield Finding(
             _CODES.get(seen.cause, Code.MEMBER_SLOW),
             bottleneck_key(row.member),
             Severity.ADVICE,
             f"{capitalize(seen.what, name)}.",
             f"Seen: {'; '.join(seen.because)}.",
-            f"{step}.",
+            step,
             name,
             member_id=row.member.id,
             effect_of=(member_key(row.member), *causes),

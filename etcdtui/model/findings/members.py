@@ -60,9 +60,12 @@ def _word_step(health: ClusterHealth, row: MemberHealth, way: WayOn) -> str:
     if health.level is Level.NO_QUORUM and way.member_id != row.member.id:
         return ""  # the finding about the quorum says it
     at_limit = health.level is Level.DEGRADED and not health.quorum.tolerance and health.quorum.voters > 1
-    if at_limit and way.kind is WayKind.DIAGNOSE:
-        return f"{way.sentence} Until then reboot no other node."
-    return f"Reboot no other node. {way.sentence}" if at_limit else way.sentence
+    if not at_limit:
+        return way.sentence
+    step = f"Reboot no other node. {way.sentence}"
+    if way.kind is WayKind.DIAGNOSE:
+        return pick(f"{way.sentence} Until then reboot no other node.", step)
+    return step
 
 
 def _describe_symptom(row: MemberHealth) -> str:

@@ -30,7 +30,7 @@ from etcdtui.model.findings.finding import (
     member_key,
     slow_key,
 )
-from etcdtui.model.hints import ReadKey, advise_diagnosis
+from etcdtui.model.hints import ReadKey, advise_diagnosis, pick
 from etcdtui.model.members import DiskMetrics
 from etcdtui.model.write_keys import WriteKey
 
@@ -153,7 +153,7 @@ def _alarm(slow: Sequence[tuple[MemberHealth, DiskMetrics]], *, shared: bool) ->
         sentence = f"Slow {'disks' if disk else 'flushes'} (up to {worst} ms): {names}."
         each = "; ".join(f"{one.member.label}: {_measured(metrics)}" for one, metrics in slow)
         evidence = f"{each}. {window}{' Check the storage that they share.' if shared else ''}"
-        step = advise_diagnosis(name, "It is the slowest. Remove no member.")
+        step = advise_diagnosis(name, f"{pick('It', name)} is the slowest. Remove no member.")
     return Finding(
         Code.DISK_SLOW,
         SLOW_DISK,

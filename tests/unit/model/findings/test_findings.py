@@ -26,6 +26,7 @@ from etcdtui.model.findings.all_rules import find, merge_effects
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.findings.headline import headline
+from etcdtui.model.hints import word_hints
 from etcdtui.model.members import DiskMetrics, MemberList, Timing
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
@@ -87,6 +88,9 @@ def test_one_member_down_warns_that_no_more_may_fail() -> None:
     assert judge(view).level is Level.DEGRADED
     assert "One more failure loses quorum." in one(view, "member-a3").evidence
     assert "reboot no other node" in one(view, "member-a3").next_step
+    with word_hints(()):
+        step = one(view, "member-a3").next_step
+    assert step == "Reboot no other node. See why: etcdtui diagnose masternode3"
 
 
 def test_fewer_voters_than_nodes_stand_first_though_hosts_and_nodes_are_away() -> None:
@@ -198,6 +202,8 @@ def test_slow_disks_of_several_members_are_one_finding() -> None:
     assert told.sentence == "Slow disks (up to 812 ms): masternode1, masternode2 and masternode3."
     assert told.member_id == 0xA2 and told.next_step.startswith("enter: diagnose masternode2. It is the")
     assert "masternode3: WAL fsync p99 600 ms" in told.evidence and "storage that they share" in told.evidence
+    with word_hints(()):
+        assert one(view, "slow-disk").next_step.startswith("masternode2 is the slowest.")
 
 
 def test_a_slow_member_is_no_effect_of_anothers_slow_disk() -> None:
