@@ -150,7 +150,7 @@ def _list_notes(extract: _Extract, options: argparse.Namespace) -> Iterator[str]
         where = f" in the namespace {options.namespace}" if options.namespace else ""
         yield (
             f"This backup has no {options.what or 'object'}{where}. "
-            f"{name_command('verify --contents')} lists its kinds and namespaces."
+            f"{name_command('verify --contents', options.backup)} lists its kinds and namespaces."
         )
     if extract.documents and options.file:
         yield f"Wrote {counted(len(extract.documents), 'object')} to {options.file}."

@@ -148,7 +148,7 @@ def damaged(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"{'its manifest' if len(odd) == 1 else 'their manifests'} {_in(seen.place)}.",
                 " ".join(_oddity(p) for p in odd[:NAMED])
                 + (f" And {len(odd) - NAMED} more." * (len(odd) > NAMED)),
-                f"Do not restore from it before it is verified: {name_command('verify')}",
+                f"Do not restore from it before it is verified: {name_command('verify STAMP')}",
                 label,
             )
     dirty = _dirty(IdentityKey(view.known_backups))

@@ -23,7 +23,7 @@ from etcdtui.model.backups.origin import Origin, RunningCluster, identify
 from etcdtui.model.backups.verification import Check, Proof, ResourcesProof
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.model.cluster_version import ClusterVersion
-from etcdtui.model.hints import name_key
+from etcdtui.model.hints import name_command, pick
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.refusals import Refusal
 from etcdtui.remote.download import host_digest
@@ -165,10 +165,11 @@ def note_copy(path: Path, copied: Manifest, copy: Copy) -> None:
     with alone_with(path):
         now = kept(path.parent)[1] if path.exists() else None
         if now is None or not now.good or now.snapshot != copied.snapshot:
+            verify = pick("v in its details", name_command("verify", str(path.parent)))
             raise NotAllowed(
                 f"While it was copied to {copy.place}, the backup in {path.parent} was found to be bad, or "
                 f"was removed: the copy in {copy.place} gets no manifest, and does not count.",
-                f"Verify it again ({name_key('v in its details', 'verify')}), or take another backup.",
+                f"Verify it again ({verify}), or take another backup.",
                 code=Refusal.FILE_CHANGED,
             )
         replace_with(path, with_copy(now, copy))

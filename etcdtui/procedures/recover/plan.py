@@ -217,7 +217,7 @@ def build(procedure_id: str, cluster: str, decided: RecoverDecision) -> Procedur
 
 
 def _offer_extract() -> str:
-    return f"{name_command('extract')} prints the objects without a cluster."
+    return f"{name_command('extract BACKUP')} prints the objects without a cluster."
 
 
 def _name_download() -> str:

@@ -202,7 +202,7 @@ def _report(world: StepContext, decided: RecoverDecision) -> CheckResult:
         return CheckResult(False, f"Nothing came back. {refused[0]} {again}")
     lines = refused[:SHOWN]
     if refused:
-        more = f"{name_command('journal')} lists all {len(refused)}. " if refused[SHOWN:] else ""
+        more = f"{name_command('journal ID')} lists all {len(refused)}. " if refused[SHOWN:] else ""
         lines.append(f"{more}{again}")
     if renewed:
         lines.append(f"Got new addresses, for the old were not free: {text.name_some(renewed)}.")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
+from etcdtui.model.hints import name_command
 from etcdtui.procedures.engine.procedure import Labelled
 from etcdtui.procedures.recover.decision import Fate, Item, Reason, RecoverDecision
 from etcdtui.text import clean, grouped
@@ -32,7 +33,7 @@ _REMARKS: Mapping[Reason, str] = {
     Reason.SUSPENDED: "created suspended, in case the work has finished since",
     Reason.VOLUME_KEPT: "bound to the retained volume again",
     Reason.FINISHED: "not started again",
-    Reason.ONE_SHOT: "not created, as that would run it again. etcdtui extract prints it",
+    Reason.ONE_SHOT: "not created, as that would run it again. {extract} prints it",
     Reason.WAS_DELETED: "being deleted at the time of the backup",
 }
 _WARNINGS = (Reason.VOLUME_GONE, Reason.OTHER_RANGE, Reason.RANGE_SHARED)
@@ -86,7 +87,8 @@ def describe(decided: RecoverDecision, reasons: Sequence[Reason] = tuple(_REMARK
     for reason in reasons:
         if items := [item for item in decided.items if item.reason is reason]:
             names = [f"{item} ({clean(item.detail, 160)})" if item.detail else str(item) for item in items]
-            yield f"{name_some(names)}: {_REMARKS[reason]}."
+            remark = _REMARKS[reason].format(extract=name_command("extract BACKUP"))
+            yield f"{name_some(names)}: {remark}."
 
 
 def list_losses(decided: RecoverDecision) -> list[str]:

@@ -78,9 +78,28 @@ def test_sentences_name_commands_only_through_hints() -> None:
     """Or the command would reach the default cluster."""
     assert {sentence for sentence in list_printed() if COMMAND.search(sentence)} == {
         "etcdtui restore",  # the first line of a script's output
-        "etcdtui backup",  # in a replacement, which only the dashboard runs
-        "not created, as that would run it again. etcdtui extract prints it",
+        "etcdtui backup",  # the manual task of a replacement
     }
+
+
+def name_argument(part: ast.expr) -> str:
+    return fill_in(part) if isinstance(part, ast.Constant) else "node1"
+
+
+def list_named_commands(file: Path) -> Iterator[list[str]]:
+    """The words of each command that is named with literal words, with a node's name for each argument."""
+    for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
+        if isinstance(node, ast.Call) and ast.unparse(node.func) in ("name_command", "name_key"):
+            parts = node.args[1:] if ast.unparse(node.func) == "name_key" else node.args
+            if parts and isinstance(parts[0], ast.Constant) and not fill_in(parts[0]).startswith(":"):
+                yield [*fill_in(parts[0]).split(), *map(name_argument, parts[1:])]
+
+
+def test_named_commands_have_their_required_arguments() -> None:
+    named = [words for file in (*FILES, *PACKAGE.glob("cli/**/*.py")) for words in list_named_commands(file)]
+    assert len(named) > 30
+    for words in named:
+        _parser(words).parse_args(words)
 
 
 def test_no_hint_is_worded_on_import() -> None:
