@@ -13,7 +13,7 @@ from typing import TextIO
 
 _LEAD = re.compile(r" *(?:[^\w\s] |\w+ {2,})?")  # indentation, with a sign or the word of a column
 # It stays on one line, to be copied.
-_COMMAND = re.compile(r"(?<=: )etcdtui(?: --\w+ \S+)*(?: [\w.:/-]+){1,4}$")
+_COMMAND = re.compile(r"(?<=: )etcdtui(?: --\w+ (?:'[^']*'|\S+))*(?: (?:'[^']*'|[\w.:/-]+)){1,4}$")
 BAR = 16  # columns
 
 

@@ -240,6 +240,10 @@ def test_a_pipe_that_closed_takes_nothing_more_and_raises_nothing() -> None:
             "done      Take the backup on masternode1: good",
             ["done      Take the backup on", "          masternode1: good"],
         ),
+        (
+            "See why: etcdtui --config 'my clusters.toml' diagnose 'm2 (10.0.0.2)'",
+            ["See why:", "etcdtui --config 'my clusters.toml' diagnose 'm2 (10.0.0.2)'"],
+        ),
     ],
 )
 def test_a_terminal_breaks_no_word(line: str, shown: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
