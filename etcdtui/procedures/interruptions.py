@@ -14,7 +14,7 @@ from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.engine.history import history_of
 from etcdtui.procedures.engine.job_follower import job_of
 from etcdtui.procedures.engine.locks import lift_left
-from etcdtui.procedures.engine.procedure import HostCommand, HostJob, Procedure
+from etcdtui.procedures.engine.procedure import WARNING, HostCommand, HostJob, Procedure
 from etcdtui.procedures.engine.unfinished_jobs import known_living, unended
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import Journal
@@ -99,7 +99,11 @@ class Interruptions:
         run = self._journal.read(interruption.id)
         history = history_of(run.entries)
         pasts = ((step.key, history.of(step.key)) for step in run.steps)
-        return [StepChanged(key, p.state, p.sentence) for key, p in pasts if p.settled and p.state]
+        return [
+            StepChanged(key, past.state, past.sentence, warning=str(past.facts.get(WARNING, "")))
+            for key, past in pasts
+            if past.settled and past.state
+        ]
 
     def abandon(self, interruption: Interruption, reason: str) -> None:
         """Abandon the run; its locks are released in the background. Blocks while its hosts are asked. Raises

@@ -203,6 +203,15 @@ def test_what_was_answered_before_the_end_is_not_asked_again_in_words(
     assert ours.settled(found) == [StepChanged("state", StepState.DONE, "It is as planned.")]
 
 
+def test_step_of_an_interrupted_run_keeps_its_warning(tmp_path: Path) -> None:
+    ours = operations(Opened(), tmp_path)
+    record, _ = Journal(tmp_path / "journal").begin(ours.plan(ReplaceRequest(DEAD)), NOW)
+    record.write(NOW, "state", "state", state="done", sentence="Slow.", facts={"warning": "Slow."})
+    record.close()
+    (found,) = ours.interrupted()
+    assert ours.settled(found) == [StepChanged("state", StepState.DONE, "Slow.", warning="Slow.")]
+
+
 def test_a_command_that_was_not_on_its_way_yet_has_not_begun(tmp_path: Path) -> None:
     """What runs is in the record before it runs."""
     ours = operations(Opened(), tmp_path)
