@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.model.hints import name_command
 from etcdtui.procedures.backup import plan as backup
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.engine.procedure import (
@@ -81,7 +82,7 @@ def _proven() -> Step:
         title="Take a fresh backup",
         why="The next steps cannot be undone. A verified backup of the last hour is needed.",
         phase=BACKUP,
-        action=ManualTask((ManualCommand("etcdtui backup", "this machine"),)),
+        action=ManualTask((ManualCommand(name_command("backup"), "this machine"),)),
         already_done=fresh_backup,
         verify=Goal(fresh_backup, REMIND),
     )

@@ -78,7 +78,6 @@ def test_sentences_name_commands_only_through_hints() -> None:
     """Or the command would reach the default cluster."""
     assert {sentence for sentence in list_printed() if COMMAND.search(sentence)} == {
         "etcdtui restore",  # the first line of a script's output
-        "etcdtui backup",  # the manual task of a replacement
     }
 
 
