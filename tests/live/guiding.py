@@ -17,8 +17,9 @@ from etcdtui.procedures.replace.operator_steps import GUARD_ON
 from etcdtui.procedures.replace.plan import ReplaceRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
+from etcdtui.refusals import Refusal
 from tests.live.watched import Watched
-from tests.waiting import GIVE_UP
+from tests.waiting import GIVE_UP, until
 
 GONE = "masternode3"
 AGAIN = 1.0  # seconds before a retry
@@ -143,13 +144,29 @@ def replaced(
     name: str = GONE,
     voters: int = 3,
     guard: bool = True,
+    flickers: bool = False,
 ) -> Guided:
-    """Run the complete replacement and check the cluster after it."""
+    """Run the complete replacement and check the cluster after it.
+
+    ``flickers``: the member's pod is ready for a moment at each restart, and its removal is refused then.
+    """
     operations = Operations(watch.cluster, state)
     target = watch.look().member(name).member.id
-    guided = Guided(watch, planned(watch, operations, name), Journal(state / "journal"), deeds)
-    finished = guided.run()
-    assert finished.ending is Ending.DONE, (finished.sentence, guided.awaited[-3:])
+
+    def replace_once() -> Guided | None:
+        try:
+            guided = Guided(watch, planned(watch, operations, name), Journal(state / "journal"), deeds)
+        except NotAllowed as refusal:
+            if flickers and refusal.code is Refusal.MEMBER_ALIVE:
+                return None
+            raise
+        finished = guided.run()
+        if flickers and (finished.ending, finished.code) == (Ending.REFUSED, Refusal.MEMBER_ALIVE):
+            return None
+        assert finished.ending is Ending.DONE, (finished.sentence, guided.awaited[-3:])
+        return guided
+
+    guided = until(replace_once, "the member never looked dead for long enough")
     whole(watch, operations, target, voters)
     assert "identical keys" in guided.done("hash")
     assert not guard or "guard is on" in guided.done(GUARD_ON)

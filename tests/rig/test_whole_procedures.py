@@ -46,7 +46,8 @@ def test_member_with_damaged_data_is_removed_and_joins_with_a_new_id(way, tmp_pa
     with watch_rig(way, tmp_path) as watch:
         sudo(NODE, f"rm {DATABASE}; head -c 1M /dev/urandom >{DATABASE}; kill -KILL $({FIND_ETCD})")
         watch.until(lambda seen: (pod := seen.member(NODE.name).pod) and pod.restarts > 1 and pod.waiting)
-        replaced(watch, tmp_path, name=NODE.name)
+        # Unlike OpenShift's, this pod has no readiness probe.
+        replaced(watch, tmp_path, name=NODE.name, flickers=True)
     after = read_member_ids()
     assert [name for name in before if before[name] != after[name]] == [NODE.name]
     assert list_debug_pods() == []
