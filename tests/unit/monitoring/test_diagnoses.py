@@ -80,12 +80,11 @@ def test_watcher_follows_a_failure_from_its_start_to_its_end(monkeypatch: pytest
 
     def run_round(at: float) -> int:
         """The number of probes so far, once they have ended."""
-        before = set(threading.enumerate())
         clock.monotonic = lambda: at
         watcher.round()
-        for thread in set(threading.enumerate()) - before:
-            if thread.name == "probe":
-                thread.join(GIVE_UP)
+        # A thread that ends leaves threading.enumerate() while it is still alive.
+        for thread in watcher._probing.values():
+            thread.join(GIVE_UP)
         return len(world.probed)
 
     world.released.set()
