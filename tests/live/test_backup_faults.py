@@ -29,6 +29,7 @@ from etcdtui.procedures.backup.plan import BackupRequest
 from etcdtui.procedures.engine.events import Event, Finished, Progress
 from etcdtui.procedures.reports.run_text import in_a_line
 from etcdtui.procedures.states import Choice, Ending, StepState
+from etcdtui.remote.command_wrapping import END
 from etcdtui.stores.backup_locations import ConfiguredStore
 from etcdtui.stores.nexus import NexusStore
 from tests.live.backing import HOST, ROOT, STORE, Ground, Take, at, digests
@@ -60,21 +61,27 @@ def first(ground: Ground) -> str:
 
 
 @pytest.fixture
-def every_word(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Progress is told after each block, however fast they come."""
+def drop(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+    """The file with the offset at which transfers stall. Progress is told after each block."""
     monkeypatch.setattr("etcdtui.local_files._OFTEN", 0.0)
+    yield ground.folder / "drop"
+    (ground.folder / "drop").unlink(missing_ok=True)
 
 
-@pytest.mark.usefixtures("every_word")
-def test_a_line_that_drops_at_10_50_and_99_percent(ground: Ground) -> None:
+def _has_stalled(event: Event, drop: Path) -> bool:
+    """The last bytes are held back if they might begin the marker that ends a command's output."""
+    if not isinstance(event, Progress) or event.step != "bring" or not event.total:
+        return False
+    return (event.measured or 0) > int(drop.read_text()) - len(END)
+
+
+def test_a_line_that_drops_at_10_50_and_99_percent(ground: Ground, drop: Path) -> None:
     take = ground.take()
-    drop, shares = ground.folder / "drop", [0.1, 0.5, 0.99]
+    shares = [0.1, 0.5, 0.99]
     drops: list[tuple[int, int]] = []  # bytes that had come, bytes of the file
 
     def stands(event: Event) -> bool:
-        if not isinstance(event, Progress) or event.step != "bring" or not event.total:
-            return False
-        return len(drops) < 3 and event.measured == _until(event.total, shares[len(drops)])
+        return _has_stalled(event, drop)
 
     def cut() -> None:
         event = next(e for e in reversed(take.events) if isinstance(e, Progress) and e.total)
@@ -111,8 +118,7 @@ def _until(total: int, share: float) -> int:
     return int(total * share)
 
 
-@pytest.mark.usefixtures("every_word")
-def test_a_snapshot_that_changes_while_it_is_fetched(ground: Ground, first: str) -> None:
+def test_a_snapshot_that_changes_while_it_is_fetched(ground: Ground, first: str, drop: Path) -> None:
     take = ground.take()
     before = last_proven(ground.cluster.look_at_places(GIVE_UP))
 
@@ -120,14 +126,13 @@ def test_a_snapshot_that_changes_while_it_is_fetched(ground: Ground, first: str)
         with (ground.on_host / f"snapshot_{take.stamp}.db").open("r+b") as file:
             file.seek(9000)
             file.write(b"changed under us")
-        (ground.folder / "drop").unlink()
+        drop.unlink()
         ground.lab.do("stop-ssh", HOST)
         ground.lab.do("start-ssh", HOST)
 
-    half = 5 * BLOCK
     take.when += [
-        (at("bring", StepState.RUNNING), lambda: (ground.folder / "drop").write_text(str(half))),
-        (lambda e: isinstance(e, Progress) and e.step == "bring" and e.measured == half, change),
+        (at("bring", StepState.RUNNING), lambda: drop.write_text(str(5 * BLOCK))),
+        (lambda event: _has_stalled(event, drop), change),
     ]
     finished = take()
     assert finished.ending is Ending.FAILED
