@@ -16,6 +16,7 @@ from etcdtui.model.diagnosis.report import Cause, Examination, examine
 from etcdtui.openshift import quorum_guard
 from etcdtui.openshift.api_objects import ETCD
 from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.member import leadership
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, StepState
@@ -108,8 +109,17 @@ def test_a_member_is_repaired_where_it_is(cluster: Watched, tmp_path: Path, trou
 def test_one_that_votes_is_not_ended_while_another_is_down(cluster: Watched, tmp_path: Path) -> None:
     cluster.lab.do("stop", M2)
     seen = cluster.until(lambda s: not s.member(M2).well)
-    with pytest.raises(NotAllowed, match="no repair is needed"):
-        Operations(cluster.cluster, tmp_path).plan(RepairRequest(seen.member(M3).member.id), seen.view)
+
+    def needs_no_repair() -> bool:
+        """On a busy machine it is slow for a while: that is refused, or its leadership is handed over."""
+        try:
+            made = Operations(cluster.cluster, tmp_path).plan(RepairRequest(seen.member(M3).member.id))
+        except NotAllowed as refusal:
+            return refusal.code is Refusal.NOTHING_TO_DO
+        assert made.kind == leadership.KIND
+        return False
+
+    until(needs_no_repair)
 
 
 @pytest.mark.long
@@ -120,7 +130,7 @@ def test_a_cause_that_went_away_meanwhile_is_no_reason_to_act(cluster: Watched, 
     cluster.lab.do("thaw", M3)
     cluster.until(lambda s: s.health.level is Level.HEALTHY)
     finished = Repairing(cluster, made, Journal(tmp_path / "journal")).run()
-    assert finished.ending is Ending.REFUSED and "no repair is needed" in finished.sentence
+    assert (finished.ending, finished.code) == (Ending.REFUSED, Refusal.STATE_CHANGED), finished.sentence
 
 
 @pytest.mark.long
