@@ -14,7 +14,7 @@ import json
 import signal
 import sys
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import Protocol, TextIO
@@ -28,6 +28,7 @@ from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
 from etcdtui.terminal_output import say
 
 SKIPPED = "it failed, and this run asks no questions"
+CLEAN_UP = 60.0  # most seconds after the result for deleting debug pods, which takes two requests a host
 
 
 class Running(Protocol):
@@ -38,6 +39,8 @@ class Running(Protocol):
     def cancel(self) -> None: ...
 
     def leave(self) -> None: ...
+
+    def wait(self, timeout: float) -> None: ...
 
 
 @dataclass
@@ -96,8 +99,8 @@ class Console:
                 self.engine.answer(self._answer(event))
 
     @contextmanager
-    def interruptible(self) -> Iterator[None]:
-        """Ctrl-C and SIGTERM cancel the run; a second one only detaches from it.
+    def interruptible(self) -> Iterator[Sequence[int]]:
+        """Ctrl-C and SIGTERM cancel the run; a second one only detaches from it. Yields the signals so far.
 
         If the procedure is only followed, the first one detaches: a script that would leave the cluster half
         changed must not be ended without a question.
@@ -112,7 +115,7 @@ class Console:
 
         before = {number: signal.signal(number, stop) for number in (signal.SIGINT, signal.SIGTERM)}
         try:
-            yield
+            yield asked
         finally:
             for number, handler in before.items():
                 signal.signal(number, handler)
@@ -161,17 +164,19 @@ class Console:
 
 
 def run(console: Console, begin: Callable[[Procedure, Callable[[Event], None]], Running]) -> Finished:
-    """Start the procedure and wait for its end."""
+    """Start the procedure and wait for its end; unless it was interrupted, also for its debug pods to go."""
     begun = threading.Event()
 
     def emit(event: Event) -> None:
         begun.wait()
         console(event)
 
-    with console.interruptible():
+    with console.interruptible() as signals:
         console.engine = begin(console.procedure, emit)
         begun.set()
         while not console.ended.wait(0.5):
             pass
+    if not signals:
+        console.engine.wait(CLEAN_UP)
     assert console.finished is not None
     return console.finished

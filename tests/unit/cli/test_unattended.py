@@ -12,6 +12,7 @@ from collections.abc import Callable
 from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -21,6 +22,7 @@ from etcdtui.local_files import Moved
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished
+from etcdtui.procedures.engine.handle import Handle
 from etcdtui.procedures.engine.procedure import Gate, Procedure, Reporter, StepContext
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, GateKind
@@ -37,11 +39,10 @@ class Terminal(io.StringIO):
         return True
 
 
-def begin(path: Path) -> Callable[[Procedure, Callable[[Event], None]], Engine]:
-    def begun(plan: Procedure, emit: Callable[[Event], None]) -> Engine:
+def begin(path: Path, shut_hosts=lambda: None) -> Callable[[Procedure, Callable[[Event], None]], Handle]:
+    def begun(plan: Procedure, emit: Callable[[Event], None]) -> Handle:
         engine = Engine(plan, FakeWorld(), Journal(path), emit, jobs=FakeJobs(), pace=QUICK)
-        threading.Thread(target=engine.run, daemon=True).start()
-        return engine
+        return Handle(engine, SimpleNamespace(shut_hosts=shut_hosts))
 
     return begun
 
@@ -161,6 +162,17 @@ def test_a_proof_that_failed_is_never_passed_over_where_people_decide(tmp_path: 
 def test_where_nothing_is_asked_what_people_decided_is_followed_to_its_end(tmp_path: Path) -> None:
     finished, _, said = went(of_people(procedure(work_step(good))), tmp_path)
     assert finished.ending is Ending.DONE and ON_SCREEN not in said
+
+
+def test_run_with_a_slow_api_returns_after_its_debug_pods_are_deleted(tmp_path):
+    deleted = threading.Event()
+
+    def delete_slowly():
+        threading.Event().wait(0.3)
+        deleted.set()
+
+    run(Console(procedure(work_step(good)), out=io.StringIO()), begin(tmp_path, delete_slowly))
+    assert deleted.is_set()
 
 
 def test_ctrl_c_leaves_the_script_of_a_restore_alone(tmp_path: Path) -> None:
