@@ -3,7 +3,11 @@
 import json
 import subprocess
 import sys
+from contextlib import contextmanager
 
+from etcdtui.config import clusters
+from etcdtui.monitoring import Cluster
+from tests.live.watched import Watched
 from tests.rig import openshift
 from tests.rig.control_plane import Kubectl, run
 from tests.rig.layout import ETCD, NODES, PLAN, UP
@@ -29,6 +33,19 @@ def etcdtui(way, *words, code=0):
     return done.stdout
 
 
+@contextmanager
+def watch_rig(way, state):
+    cluster = Cluster(clusters.load(CONFIG).cluster(way), state)
+    cluster.start()
+    try:
+        watch = Watched(None, cluster, state)
+        watch.healthy()
+        yield watch
+    finally:
+        cluster.shut_hosts()
+        cluster.close()
+
+
 def kill_at(step, way, *words):
     with subprocess.Popen(list_words(way, *words, "--json"), stdout=subprocess.PIPE, text=True) as process:
         events = map(json.loads, process.stdout)
@@ -49,6 +66,11 @@ def etcdctl(*words, **options):
 
 def read_statuses():
     return [endpoint["Status"] for endpoint in json.loads(etcdctl("endpoint", "status", "-w", "json"))]
+
+
+def read_member_ids():
+    rows = (line.split(", ") for line in etcdctl("member", "list").splitlines())
+    return {row[2]: row[0] for row in rows}
 
 
 def list_debug_pods():

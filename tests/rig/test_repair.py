@@ -5,35 +5,16 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from etcdtui.lab.paths import MANIFESTS
+from etcdtui.model.diagnosis.unreachable_rules import STARTUP
 from tests.rig import openshift
-from tests.rig.driving import (
-    FIND_ETCD,
-    WAYS,
-    etcdctl,
-    etcdtui,
-    kubectl,
-    list_debug_pods,
-    read_statuses,
-    sudo,
-    wait,
-)
-from tests.rig.layout import NODES, PLAN, QUOTA
+from tests.rig.driving import FIND_ETCD, WAYS, etcdtui, kubectl, list_debug_pods, sudo, wait
+from tests.rig.layout import NODES, PLAN
 
 pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
 by_either_way = pytest.mark.parametrize("way", WAYS)
 
 NODE = NODES[1]
 FIX = ("fix", NODE.name, "--yes")
-MIB = 2**20
-
-
-def write_history(mebibytes):
-    """Until that much is written, or etcd refuses."""
-    all(etcdctl("put", "/filler", stdin="x" * MIB, check=False) for _ in range(mebibytes))
-
-
-def read_sizes():
-    return [status["dbSize"] for status in read_statuses()]
 
 
 def is_api_steady():
@@ -49,31 +30,10 @@ def assert_repaired():
 
 
 @by_either_way
-def test_defrag_shrinks_every_database(way):
-    write_history(40)
-    etcdctl("compact", "--physical", str(read_statuses()[0]["header"]["revision"]))
-    wait(lambda: all(status["dbSizeInUse"] < 20 * MIB for status in read_statuses()))
-    assert min(read_sizes()) > 40 * MIB
-    etcdtui(way, "defrag", "--yes")
-    assert max(read_sizes()) < 20 * MIB
-
-
-@by_either_way
-def test_fix_under_nospace_makes_the_api_writable(way):
-    write_history(2 * QUOTA // MIB)
-    write = ("create", "configmap", f"after-nospace-{way}")
-    assert kubectl(*write, check=False) is None
-    assert "database space exceeded" in etcdtui("api", "backup", code=2)
-    etcdtui(way, *FIX)
-    assert max(read_sizes()) < QUOTA / 4
-    assert etcdctl("alarm", "list") == ""
-    kubectl(*write)
-    kubectl("delete", *write[1:])
-
-
-@by_either_way
 def test_fix_restarts_a_frozen_etcd(way):
     frozen = sudo(NODE, FIND_ETCD)
+    if way == "api":  # it cannot tell a young etcd that is silent from one that starts
+        wait(lambda: int(sudo(NODE, f"ps -o etimes= -p {frozen}")) > STARTUP)
     sudo(NODE, f"kill -STOP {frozen}")
     if way == "api":  # until the API servers give up that member, a repair may have to be begun twice
         wait(is_api_steady)

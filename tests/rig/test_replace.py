@@ -1,0 +1,25 @@
+"""The replacement of a member, with its questions answered."""
+
+import pytest
+
+from etcdtui.lab.paths import DATABASE
+from tests.live.guiding import replaced
+from tests.rig.driving import FIND_ETCD, WAYS, list_debug_pods, read_member_ids, sudo, watch_rig
+from tests.rig.layout import NODES
+
+pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
+
+NODE = NODES[1]
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_member_with_damaged_data_is_removed_and_joins_with_a_new_id(way, tmp_path):
+    before = read_member_ids()
+    with watch_rig(way, tmp_path) as watch:
+        sudo(NODE, f"rm {DATABASE}; head -c 1M /dev/urandom >{DATABASE}; kill -KILL $({FIND_ETCD})")
+        watch.until(lambda seen: (pod := seen.member(NODE.name).pod) and pod.restarts > 1 and pod.waiting)
+        # Unlike OpenShift's, this pod has no readiness probe.
+        replaced(watch, tmp_path, name=NODE.name, flickers=True)
+    after = read_member_ids()
+    assert [name for name in before if before[name] != after[name]] == [NODE.name]
+    assert list_debug_pods() == []
