@@ -69,6 +69,10 @@ class WriteUnconfirmed(Unreachable):
         self.reason = reason
 
 
+class DatabaseFull(WriteUnconfirmed):
+    """etcd is at its quota. The write that raises the alarm is still applied."""
+
+
 class HostKeyUnknown(EtcdTuiError):
     """An SSH host without an entry in any known_hosts file. ``fingerprint``: ``SHA256:…``."""
 

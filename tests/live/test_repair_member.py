@@ -119,7 +119,7 @@ def test_one_that_votes_is_not_ended_while_another_is_down(cluster: Watched, tmp
         assert made.kind == leadership.KIND
         return False
 
-    until(needs_no_repair)
+    until(needs_no_repair, lambda: diagnosed(cluster).sentence)
 
 
 @pytest.mark.long

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdtui.errors import Conflict, Forbidden, KubeletSilent, PodMissing, Unreachable
+from etcdtui.errors import Conflict, DatabaseFull, Forbidden, KubeletSilent, PodMissing, Unreachable
 from etcdtui.lab.paths import LOOPBACK, free_ports
 from etcdtui.openshift.api_objects import collect
 from etcdtui.remote.kubernetes.api import Api
@@ -89,5 +89,6 @@ def test_debug_pod_under_nospace_fails_with_the_reason_of_etcd(server):
     """Last: the database stays full."""
     put = (ETCD / "etcdctl", f"--endpoints={server.etcd}", "put", "/filler")
     assert not all(run(*put, stdin="x" * 2**20, check=False) for _ in range(100))
-    with pytest.raises(Unreachable, match="database space exceeded"):
+    with pytest.raises(Unreachable, match="database space exceeded") as caught:
         DebugPod("m0", "m0", "/jobs", lambda: server.api).runner()
+    assert isinstance(caught.value.__cause__, DatabaseFull)

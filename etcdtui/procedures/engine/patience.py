@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
-from etcdtui.errors import Cancelled, Unreachable
+from etcdtui.errors import Cancelled, DatabaseFull, Unreachable
 from etcdtui.procedures.engine.procedure import Reporter
 
 PAUSE = 2.0  # seconds between two attempts
@@ -23,6 +23,8 @@ def patiently(report: Reporter, call: Callable[[], T], awaited: str = "the API")
     while True:
         try:
             return call()
+        except DatabaseFull:
+            raise  # that does not pass by itself
         except Unreachable as exc:
             report.waited()
             if not reported:

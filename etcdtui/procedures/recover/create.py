@@ -6,7 +6,15 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 
-from etcdtui.errors import AlreadyExists, Conflict, Forbidden, Invalid, NotFound, WriteUnconfirmed
+from etcdtui.errors import (
+    AlreadyExists,
+    Conflict,
+    DatabaseFull,
+    Forbidden,
+    Invalid,
+    NotFound,
+    WriteUnconfirmed,
+)
 from etcdtui.procedures.recover.bodies import Body, list_attempts, prepare_body, refer_to, release_volume
 from etcdtui.procedures.recover.decision import Item, Reason
 from etcdtui.procedures.recover.fates import is_deleting, judge_claim, refer_to_volume
@@ -32,6 +40,8 @@ def create_object(
     for _ in range(TRIES):
         try:
             return _create(live, item, stored, before_change, dry)
+        except DatabaseFull:
+            raise
         except (WriteUnconfirmed, Conflict) as error:  # the next try reads what is there now
             refusal = error.message
         except (Forbidden, Invalid, NotFound) as error:

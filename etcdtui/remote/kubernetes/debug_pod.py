@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from etcdtui.errors import (
     AlreadyExists,
+    DatabaseFull,
     EtcdTuiError,
     Forbidden,
     NotFound,
@@ -36,7 +37,6 @@ START = 60.0  # seconds for the pod to run: its image is already on the node
 PULSE = 60.0  # seconds between two heartbeats
 LOOK = 0.3
 TRIES = 3
-NO_SPACE = "database space exceeded"  # etcd's error, which the API passes on without a code
 
 _LEFT: set[str] = set()
 """Pods of this process that were kept because a job runs in them."""
@@ -170,7 +170,7 @@ class DebugPod:
         raise Unreachable(
             f"Cannot make a debug pod on {self._host}: the API {failure.reason}.",
             f"Free space in etcd first: {name_command('fix', self._node)}"
-            if NO_SPACE in failure.reason
+            if isinstance(failure, DatabaseFull)
             else "Try again, or use SSH.",
         ) from failure
 

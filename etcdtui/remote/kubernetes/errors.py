@@ -23,6 +23,7 @@ from etcdtui.errors import (
     AuthFailed,
     Conflict,
     ConnectionRefused,
+    DatabaseFull,
     EtcdTuiError,
     Forbidden,
     Invalid,
@@ -35,6 +36,7 @@ from etcdtui.errors import (
     Unreachable,
     WriteUnconfirmed,
 )
+from etcdtui.model.hints import name_page
 from etcdtui.openshift import oc_command as oc
 from etcdtui.remote.kubernetes.redaction import redact
 
@@ -74,6 +76,12 @@ class Expired(Unreachable):
 
 def unsure(server: str, request: Request, said: str) -> WriteUnconfirmed:
     """The error for a write whose response is lost."""
+    if "database space exceeded" in said:  # etcd's error, which the API passes on without a code
+        return DatabaseFull(
+            f"The API {server} was asked to {request.doing}, but etcd is full.",
+            f"Free space ({name_page('maintenance')}), then try again.",
+            reason=said,
+        )
     return WriteUnconfirmed(
         f"The API {server} was asked to {request.doing}, and {said}. Whether it was done is not known.",
         "It is read back before it is tried again.",

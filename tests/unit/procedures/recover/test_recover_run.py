@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.cli.runs.plan_text import show
-from etcdtui.errors import Invalid, NotAllowed, WriteUnconfirmed
+from etcdtui.errors import DatabaseFull, Invalid, NotAllowed, WriteUnconfirmed
 from etcdtui.local_files import sha256_of
 from etcdtui.model.backups.host_files import FoundFile, join
 from etcdtui.model.backups.locations import HERE, BackupCopy, LocationView
@@ -143,6 +143,14 @@ def test_refused_object_is_reported_and_the_others_go_on(world, error):
     assert finished.ending is Ending.DONE and finished.left
     assert "webhook says no" in finished.next_steps[0]
     assert world.list_created() == ["shop", "reader", "data", "web", "one"]
+
+
+def test_full_database_ends_the_run_and_blames_no_object(world):
+    procedure = world.plan()
+    world.reject("db", DatabaseFull("etcd is full."))
+    finished = world.run(procedure)
+    assert finished.ending is Ending.FAILED and "etcd is full" in finished.sentence
+    assert "web" not in world.list_created()
 
 
 def test_step_warns_if_an_object_is_refused(world):

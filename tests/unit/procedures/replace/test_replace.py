@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
-from etcdtui.errors import NotAllowed
+from etcdtui.errors import DatabaseFull, NotAllowed
 from etcdtui.model.cluster.key_hashes import HashAnswer, compare
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import EndpointView
@@ -230,6 +231,14 @@ def test_the_api_that_falls_silent_is_waited_for(tmp_path: Path, monkeypatch: py
     )
     finished, _ = run(world.plan(), Journal(tmp_path), world=world, human=human)
     assert finished.ending is Ending.DONE and "Waiting for the API" in human.output
+
+
+def test_write_to_a_full_database_fails_its_step_instead_of_waiting(tmp_path):
+    world = Situation()
+    world.api_.patch = Mock(side_effect=DatabaseFull("etcd is full."))
+    finished, human = walk(world, Journal(tmp_path))
+    assert finished.ending is Ending.FAILED and "etcd is full" in finished.sentence
+    assert human.questions[-1].step == "guard off"
 
 
 def test_different_keys_are_no_success(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
