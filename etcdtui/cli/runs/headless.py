@@ -14,6 +14,7 @@ import json
 import signal
 import sys
 import threading
+import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
@@ -33,6 +34,9 @@ CLEAN_UP = 60.0  # most seconds after the result for deleting debug pods, which 
 
 class Running(Protocol):
     """The part of the engine that is used here."""
+
+    @property
+    def running(self) -> bool: ...
 
     def answer(self, answer: UserAnswer) -> None: ...
 
@@ -176,7 +180,8 @@ def run(console: Console, begin: Callable[[Procedure, Callable[[Event], None]], 
         begun.set()
         while not console.ended.wait(0.5):
             pass
-    if not signals:
-        console.engine.wait(CLEAN_UP)
+        end = time.monotonic() + CLEAN_UP
+        while not signals and console.engine.running and time.monotonic() < end:
+            console.engine.wait(0.5)
     assert console.finished is not None
     return console.finished

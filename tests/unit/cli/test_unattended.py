@@ -175,6 +175,18 @@ def test_run_with_a_slow_api_returns_after_its_debug_pods_are_deleted(tmp_path):
     assert deleted.is_set()
 
 
+def test_ctrl_c_while_debug_pods_are_deleted_keeps_the_result(tmp_path):
+    over = threading.Event()
+
+    def hang():
+        os.kill(os.getpid(), signal.SIGINT)
+        over.wait(GIVE_UP)
+
+    finished = run(Console(procedure(work_step(good)), out=io.StringIO()), begin(tmp_path, hang))
+    over.set()
+    assert finished.ending is Ending.DONE
+
+
 def test_ctrl_c_leaves_the_script_of_a_restore_alone(tmp_path: Path) -> None:
     jobs, out = FakeJobs(needs=10_000), io.StringIO()
 
