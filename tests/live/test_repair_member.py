@@ -129,8 +129,16 @@ def test_a_cause_that_went_away_meanwhile_is_no_reason_to_act(cluster: Watched, 
     made = Operations(cluster.cluster, tmp_path).plan(RepairRequest(seen.member(M3).member.id), seen.view)
     cluster.lab.do("thaw", M3)
     cluster.until(lambda s: s.health.level is Level.HEALTHY)
-    finished = Repairing(cluster, made, Journal(tmp_path / "journal")).run()
-    assert (finished.ending, finished.code) == (Ending.REFUSED, Refusal.STATE_CHANGED), finished.sentence
+    said: list[str] = []
+
+    def is_called_healthy() -> bool:
+        """Just after the thaw it may be called slow; the repair is refused then, too."""
+        finished = Repairing(cluster, made, Journal(tmp_path / f"journal-{len(said)}")).run()
+        assert (finished.ending, finished.code) == (Ending.REFUSED, Refusal.STATE_CHANGED), finished.sentence
+        said.append(finished.sentence)
+        return "no repair is needed" in finished.sentence
+
+    until(is_called_healthy, lambda: said)
 
 
 @pytest.mark.long
