@@ -1,11 +1,17 @@
 """Backups on one host by root in a debug pod and by two SSH users, and the manual's CronJob."""
 
+from contextlib import closing
+
 import pytest
 
 from etcdtui.openshift import debug_pod
+from etcdtui.remote.kubernetes.api import Api
+from etcdtui.remote.kubernetes.debug_pod import DebugPod
+from etcdtui.remote.kubernetes.own_pods import sweep
 from tests import manual_objects
 from tests.rig.driving import etcdtui, kill_at, kubectl, list_debug_pods, sudo, wait
-from tests.rig.layout import IMAGE, NODES
+from tests.rig.layout import IMAGE, NODES, PLAN
+from tests.waiting import GIVE_UP
 
 pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
 
@@ -46,6 +52,18 @@ def test_backup_killed_through_the_api_resumes_and_leaves_no_pod(tmp_path):
     kill_at("bring", "api", *BACKUP)
     etcdtui("api", "resume", "--yes")
     assert len(list(tmp_path.glob("**/snapshot_*.db"))) == 1
+    assert list_debug_pods() == []
+
+
+def test_sweep_after_a_killed_run_spares_the_pod_in_use():
+    kill_at("bring", "api", *BACKUP)
+    with closing(Api(str(PLAN.kubeconfig))) as api:
+        api.load()
+        pod = DebugPod(NODE.name, NODE.name, JOBS, lambda: api)
+        runner = pod.runner()
+        assert sweep(api) == [NODE.name]
+        assert runner.run(("true",), timeout=GIVE_UP).ok
+        pod.remove()
     assert list_debug_pods() == []
 
 

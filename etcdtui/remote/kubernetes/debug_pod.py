@@ -55,6 +55,7 @@ class DebugPod:
         self._host, self._node, self._jobs, self._api = host, node, jobs, api
         self._lock = threading.Lock()
         self._path = ""
+        self._abandoned: list[str] = []  # paths of earlier pods on this node
         self._runner: PodRunner | None = None
         self._over = threading.Event()
         self._closed = threading.Event()
@@ -71,7 +72,8 @@ class DebugPod:
                 # A command that began before may have found its pod gone, and asks for another.
                 raise Unreachable(f"Nothing was asked of {self._host}: etcdtui let go of its debug pod.")
             if self._runner is None:
-                namespace, name = self._find() or self._make()
+                self._abandoned = self._list_abandoned()
+                namespace, name = self._make()
                 self._path = f"{pods.pods(namespace)}/{name}"
                 self._wait()
                 container = Container(self._host, namespace, name, pods.CONTAINER)
@@ -89,9 +91,10 @@ class DebugPod:
             self._let_go()
 
     def remove(self) -> None:
-        """Delete the pod, unless a job runs in it, which would end too. Such a pod ends after its job.
+        """Delete the pod and the abandoned ones, unless a job runs on the host, which might end with them.
+        Then they end after the job.
 
-        Raises as ``Api.delete``, but not if the pod is already gone.
+        Raises as ``Api.delete``, but not if a pod is already gone.
         """
         with self._lock:
             self._closed.set()
@@ -102,8 +105,9 @@ class DebugPod:
         if busy(PodRunner(runner.container, self._api), pods.is_busy(self._jobs)):
             _LEFT.add(path)
             return
-        with suppress(NotFound):
-            self._api().delete(path, {"gracePeriodSeconds": 0})
+        for pod in (path, *self._abandoned):
+            with suppress(NotFound):
+                self._api().delete(pod, {"gracePeriodSeconds": 0})
 
     def close(self) -> None:
         """Release the pod, or stop waiting for it. It ends by itself; the next start deletes leftovers."""
@@ -117,17 +121,16 @@ class DebugPod:
         if runner is not None:
             runner.close()
 
-    def _find(self) -> tuple[str, str] | None:
-        """A running pod of an earlier run on this node, to be reused: a job may run in it."""
-        api = self._api()
+    def _list_abandoned(self) -> list[str]:
+        """Pods that earlier runs left on this node. None is reused: any start of etcdtui may sweep it."""
+        api, found = self._api(), []
         for namespace in pods.namespaces(api.namespace):
             for pod in ours(api, namespace):
-                name = str(pod["metadata"]["name"])
+                path = f"{pods.pods(namespace)}/{pod['metadata']['name']}"
                 there = pod["spec"].get("nodeName") == self._node
-                running = (pod.get("status") or {}).get("phase") == "Running"
-                if there and running and (f"{pods.pods(namespace)}/{name}" in _LEFT or left_over(pod)):
-                    return namespace, name
-        return None
+                if there and (path in _LEFT or left_over(pod)) and pods.jobs_of(pod) == self._jobs:
+                    found.append(path)
+        return found
 
     def _make(self) -> tuple[str, str]:
         api = self._api()

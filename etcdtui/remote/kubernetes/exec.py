@@ -37,6 +37,7 @@ _NO_KUBELET = re.compile(r"dialing backend|error sending request")
 _KUBELET_TLS = re.compile(r"\b(tls|x509): ")
 _NO_CONTAINER = re.compile(
     r"container not found|pod does not exist|is not created or running|CONTAINER_EXITED|in a completed pod"
+    r"|cannot exec in a stopped"
 )
 
 

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from etcdtui.config.operator_process import myself
 from etcdtui.errors import AlreadyExists, EtcdTuiError, NotFound, TimedOut, Unreachable, WriteUnconfirmed
 from etcdtui.openshift import debug_pod as pods
 from etcdtui.openshift import etcd_pod
@@ -97,6 +98,29 @@ def test_a_command_that_finds_its_pod_removed_makes_no_other(monkeypatch: pytest
         node.run(("true",), timeout=GIVE_UP)
     assert api.made == 1
     node.close()
+
+
+@pytest.mark.parametrize("job", [False, True])
+def test_pod_of_a_killed_run_is_not_used_and_goes_at_the_end_unless_a_job_runs(job, monkeypatch):
+    dead = f"{myself()} 0 {myself().started}"
+    earlier = [
+        pods.manifest(node, "etcd", jobs, made_by, mark) | {"status": {"phase": "Running"}}
+        for node, jobs, made_by, mark in (
+            ("node1", "/jobs", dead, "left"),
+            ("node1", "/other-jobs", dead, "other"),
+            ("node2", "/jobs", dead, "left"),
+            ("node1", "/jobs", "jane@elsewhere 1 2", "jane"),
+        )
+    ]
+    api, gone = RunningApi(), []
+    api.get_list = lambda path, query: earlier if path == pods.pods("default") else []
+    api.delete = lambda path, body: gone.append(path.rpartition("/")[2])
+    monkeypatch.setattr(debug_pod, "busy", lambda *_: job)
+    pod = DebugPod("master1", "node1", "/jobs", lambda: api)
+    own = pod.runner().container.pod
+    pod.remove()
+    assert api.made == 1
+    assert gone == ([] if job else [own, "node1-debug-left"])
 
 
 class BusyApi(RunningApi):

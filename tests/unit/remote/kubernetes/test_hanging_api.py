@@ -104,6 +104,7 @@ def test_handshake_that_hangs_is_repeated_soon_after_an_outage(time_start, failu
         (POST, "connect: connection refused", KubeletSilent),
         (POST, "x509: certificate has expired", Unreachable),
         ("unable to upgrade connection: ", "container not found", PodMissing),
+        ("failed to exec in container: ", "cannot exec in a stopped state", PodMissing),
     ],
 )
 def test_failure_before_the_first_output_keeps_its_cause(before, cause, error):
