@@ -6,6 +6,7 @@ import secrets
 import threading
 import time
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from etcdtui.errors import (
@@ -85,10 +86,11 @@ class DebugPod:
                 ).start()
             return self._runner
 
-    def lost(self) -> None:
-        """Forget a pod that no longer exists: the next call creates another."""
+    def forget(self, runner: PodRunner) -> None:
+        """Forget the pod of ``runner``, which no longer exists: the next call creates another."""
         with self._lock:
-            self._let_go()
+            if self._runner is runner:  # else another thread has replaced it already
+                self._let_go()
 
     def remove(self) -> None:
         """Delete the pod and the abandoned ones, unless a job runs on the host, which might end with them.
@@ -106,8 +108,7 @@ class DebugPod:
             _LEFT.add(path)
             return
         for pod in (path, *self._abandoned):
-            with suppress(NotFound):
-                self._api().delete(pod, {"gracePeriodSeconds": 0})
+            self._delete(pod)
 
     def close(self) -> None:
         """Release the pod, or stop waiting for it. It ends by itself; the next start deletes leftovers."""
@@ -176,6 +177,14 @@ class DebugPod:
             if isinstance(failure, DatabaseFull)
             else "Try again, or use SSH.",
         ) from failure
+
+    def _delete(self, path: str) -> None:
+        delete = partial(self._api().delete, path, {"gracePeriodSeconds": 0})
+        with suppress(NotFound):
+            try:
+                delete()
+            except WriteUnconfirmed:
+                delete()
 
     def _image(self, api: Api) -> str:
         try:

@@ -87,10 +87,11 @@ class NodeRunner:
                 "What needs the host makes a debug pod there, and says so in its plan; or make SSH work.",
             )
         # The debug pod runs as root: sudo would only ask for a terminal or a password.
+        runner = debug.runner()
         try:
-            return act(debug.runner(), command)
+            return act(runner, command)
         except NotFound:  # the pod was deleted, or its node drained
-            debug.lost()
+            debug.forget(runner)
             return act(debug.runner(), command)
 
     def _etcd(self, pod: str) -> PodRunner:

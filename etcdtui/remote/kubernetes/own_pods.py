@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
+from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Any
 
 from etcdtui.config.operator_process import Who, myself
@@ -70,9 +70,8 @@ def left_over(pod: dict[str, Any]) -> bool:
 
 def busy(runner: PodRunner, words: Sequence[str]) -> bool:
     """Whether the command ``words`` finds a job; True if that is unknown. Closes ``runner``."""
-    try:
-        return runner.run(words, timeout=SHORT).ok
-    except EtcdTuiError:
-        return True  # unknown: it ends by itself
-    finally:
-        runner.close()
+    with closing(runner):
+        for _ in range(2):  # single requests fail while a member of etcd restarts
+            with suppress(EtcdTuiError):
+                return runner.run(words, timeout=SHORT).ok
+    return True  # unknown: it ends by itself

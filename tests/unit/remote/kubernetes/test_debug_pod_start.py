@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -121,6 +122,27 @@ def test_pod_of_a_killed_run_is_not_used_and_goes_at_the_end_unless_a_job_runs(j
     pod.remove()
     assert api.made == 1
     assert gone == ([] if job else [own, "node1-debug-left"])
+
+
+def test_pod_is_deleted_although_single_requests_fail(monkeypatch):
+    api = RunningApi()
+    api.delete = Mock(side_effect=[WriteUnconfirmed("The API gave no answer."), {}])
+    monkeypatch.setattr(PodRunner, "run", Mock(side_effect=[TimedOut("No answer."), Mock(ok=False)]))
+    pod = DebugPod("master1", "node1", "/jobs", lambda: api)
+    name = pod.runner().container.pod
+    pod.remove()
+    assert [call.args[0] for call in api.delete.mock_calls] == 2 * [f"{pods.pods('default')}/{name}"]
+
+
+def test_pod_that_two_commands_find_gone_is_replaced_once():
+    api = RunningApi()
+    pod = DebugPod("master1", "node1", "/jobs", lambda: api)
+    gone = pod.runner()
+    for _ in range(2):
+        pod.forget(gone)
+        assert pod.runner() is not gone
+    pod.close()
+    assert api.made == 2
 
 
 class BusyApi(RunningApi):
