@@ -6,6 +6,7 @@ import pytest
 
 from etcdtui.lab.paths import MANIFESTS
 from etcdtui.model.diagnosis.unreachable_rules import STARTUP
+from etcdtui.openshift.api_objects import ETCD, OPERATORS, PODS, VERSION
 from tests.rig import openshift
 from tests.rig.driving import FIND_ETCD, WAYS, etcdtui, kubectl, list_debug_pods, sudo, wait
 from tests.rig.layout import NODES, PLAN
@@ -18,9 +19,17 @@ FIX = ("fix", NODE.name, "--yes")
 
 
 def is_api_steady():
-    paths = ("nodes/master-0", "namespaces/openshift-etcd/pods/etcd-master-0")
-    urls = [f"https://{node.address}:6443/api/v1/{path}" for node in NODES for path in paths]
-    with ThreadPoolExecutor(3 * len(urls)) as pool:
+    """An API server has a connection to etcd for each kind of object."""
+    paths = (
+        "/api/v1/nodes/master-0",
+        "/api/v1/namespaces/default/limitranges",  # read when a pod is admitted
+        f"{PODS}/etcd-master-0",
+        ETCD,
+        OPERATORS,
+        VERSION,
+    )
+    urls = [f"https://{node.address}:6443{path}" for node in NODES for path in paths]
+    with ThreadPoolExecutor(len(urls)) as pool:
         return all(list(pool.map(openshift.ask, 3 * urls)))
 
 

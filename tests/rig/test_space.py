@@ -6,8 +6,9 @@ is written here would take it beyond the quota.
 
 import pytest
 
-from tests.rig.driving import WAYS, etcdctl, etcdtui, kubectl, read_statuses, wait
+from tests.rig.driving import LONGEST, WAYS, etcdctl, etcdtui, kubectl, read_statuses, wait
 from tests.rig.layout import NODES, QUOTA
+from tests.waiting import until
 
 pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
 by_either_way = pytest.mark.parametrize("way", WAYS)
@@ -15,9 +16,14 @@ by_either_way = pytest.mark.parametrize("way", WAYS)
 MIB = 2**20
 
 
-def write_history(mebibytes):
-    """Until that much is written, or etcd refuses."""
-    all(etcdctl("put", "/filler", stdin="x" * MIB, check=False) for _ in range(mebibytes))
+def write_history(is_enough):
+    """A refused write does not show that etcd is full: it may be slow."""
+
+    def write():
+        etcdctl("put", "/filler", stdin="x" * MIB, check=False)
+        return is_enough()
+
+    until(write, seconds=LONGEST, pause=0)
 
 
 def read_sizes():
@@ -26,7 +32,7 @@ def read_sizes():
 
 @by_either_way
 def test_defrag_shrinks_every_database(way):
-    write_history(40)
+    write_history(lambda: min(read_sizes()) > 40 * MIB)
     etcdctl("compact", "--physical", str(read_statuses()[0]["header"]["revision"]))
     wait(lambda: all(status["dbSizeInUse"] < 20 * MIB for status in read_statuses()))
     assert min(read_sizes()) > 40 * MIB
@@ -36,7 +42,7 @@ def test_defrag_shrinks_every_database(way):
 
 @by_either_way
 def test_fix_under_nospace_makes_the_api_writable(way):
-    write_history(2 * QUOTA // MIB)
+    write_history(lambda: "NOSPACE" in (etcdctl("alarm", "list", check=False) or ""))
     write = ("create", "configmap", f"after-nospace-{way}")
     assert kubectl(*write, check=False) is None
     assert "database space exceeded" in etcdtui("api", "backup", code=2)

@@ -62,7 +62,8 @@ subjects: [{kind: ServiceAccount, name: web, namespace: shop}]
 apiVersion: v1
 kind: Service
 metadata: {name: web, namespace: shop}
-spec: {type: NodePort, selector: {app: web}, ports: [{port: 80}]}
+# One of the first 16 addresses, which no other service gets by chance.
+spec: {type: NodePort, clusterIP: 203.0.113.10, selector: {app: web}, ports: [{port: 80}]}
 ---
 apiVersion: apps/v1
 kind: Deployment
