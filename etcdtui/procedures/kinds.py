@@ -19,10 +19,12 @@ class Kind:
     attended: bool = (
         False  # a failure leaves the cluster half changed: it keeps its lock, and a person decides
     )
+    exclusive: bool = False  # one run at a time for a cluster on this machine
 
 
 KINDS: Mapping[str, Kind] = {
-    "backup": Kind("backup.plan", locks=False),
+    # Two backups of the same second share their files on the host, and the one that fails deletes them.
+    "backup": Kind("backup.plan", locks=False, exclusive=True),
     "bring": Kind("backup.download_plan", locks=False),
     "debt": Kind("replace.guard_debt"),
     "defragment": Kind("repair.defragment_plan"),

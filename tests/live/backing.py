@@ -135,9 +135,11 @@ class Take:
     stuck: Choice = Choice.STOP
     events: list[Event] = field(default_factory=list)
     when: list[tuple[Callable[[Event], bool], Callable[[], object]]] = field(default_factory=list)
+    journal: Journal | None = None  # of another machine
 
     def __post_init__(self) -> None:
-        self.engine = Engine(self.procedure, self.ground.cluster, self.ground.journal, self._emit)
+        journal = self.journal or self.ground.journal
+        self.engine = Engine(self.procedure, self.ground.cluster, journal, self._emit)
 
     def __call__(self) -> Finished:
         finished = self.engine.run()

@@ -27,6 +27,7 @@ from etcdtui.procedures.backup import plan as backup
 from etcdtui.procedures.backup import upload_plan as upload
 from etcdtui.procedures.backup.plan import BackupRequest
 from etcdtui.procedures.engine.events import Event, Finished, Progress
+from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.reports.run_text import in_a_line
 from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.remote.command_wrapping import END
@@ -250,7 +251,7 @@ def _upload(ground: Ground, stamp: str) -> Take:
 
 
 def test_two_on_one_machine(ground: Ground) -> None:
-    """The second sees the first and is refused, or both end well with backups of their own."""
+    """The second is refused, unless the first has ended by then."""
     words = ground.words("backup", "--host", HOST, "--yes")
     how: dict[str, Any] = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True, "cwd": ROOT}
     both = [subprocess.Popen(words, env=ground.environment, **how) for _ in range(2)]
@@ -259,22 +260,23 @@ def test_two_on_one_machine(ground: Ground) -> None:
     assert codes in ([0, 0], [0, 2]), said
     if codes == [0, 2]:
         (out,) = [out for process, (out, _) in zip(both, said, strict=True) if process.returncode]
-        # Who comes so late that the first has begun is refused; else its own checks find out.
-        assert "is at it already" in out or out.splitlines()[-1].startswith(("failed", "refused")), out
+        assert "is at it already" in out, out
     _nothing_is_mixed(ground)
 
 
-def test_two_at_the_same_instant_on_one_host(ground: Ground) -> None:
+def test_two_at_the_same_instant_on_one_host(ground: Ground, tmp_path: Path) -> None:
     """As from two machines that know nothing of each other."""
     view = ground.watch.healthy().view
     layout_of, locations = ground.cluster.layout_of, ground.cluster.backup_locations
     takes = [
-        ground.take(
+        Take(
+            ground,
             backup.plan(
                 view, layout_of, locations, procedure_id=f"backup-{secrets.token_hex(4)}", now=0, host=HOST
-            )
+            ),
+            journal=journal,
         )
-        for _ in range(2)
+        for journal in (ground.journal, Journal(tmp_path))
     ]
     ended: list[Finished] = []
     threads = [threading.Thread(target=lambda take=take: ended.append(take())) for take in takes]

@@ -29,7 +29,7 @@ from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
 from etcdtui.terminal_output import say
 
 SKIPPED = "it failed, and this run asks no questions"
-CLEAN_UP = 60.0  # most seconds after the result for deleting debug pods, which takes two requests a host
+CLEAN_UP = 60.0  # most seconds after the result for deleting debug pods
 
 
 class Running(Protocol):

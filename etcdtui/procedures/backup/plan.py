@@ -37,11 +37,12 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
+from etcdtui.procedures.journal.writer import refuse_second_run
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
 from etcdtui.refusals import Refusal
 from etcdtui.stores.backup_locations import BackupLocations
-from etcdtui.text import age, clean, listed, size
+from etcdtui.text import clean, listed, size
 
 KIND = "backup"
 TAKE = "Take the backup"
@@ -62,14 +63,7 @@ class BackupRequest:
 
     def plan(self, context: PlanContext) -> Procedure:
         """Raises NotAllowed, also during another backup: parallel ones would hinder each other."""
-        for run in context.runs():
-            if run.kind == KIND and run.alive:
-                who, ago = f"{clean(str(run.who))}, process {run.who.pid}", age(context.now - run.began)
-                raise NotAllowed(
-                    f"{who}, is at it already: “{clean(run.title)}” began {ago} ago.",
-                    "Wait for its end, or end that one first.",
-                    code=Refusal.BUSY,
-                )
+        refuse_second_run(context.runs(), KIND, context.now)
         locations = context.cluster.backup_locations
         without_stores = self.stores is None and not locations.stores
         made = plan(

@@ -12,8 +12,8 @@ import json
 import os
 import re
 import time
-from collections.abc import Iterator, Mapping
-from contextlib import suppress
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Protocol
@@ -26,9 +26,11 @@ from etcdtui.config.user import state_directory
 from etcdtui.errors import NotAllowed
 from etcdtui.model.hints import name_command
 from etcdtui.procedures.journal.reader import Entry, Header, JournalError, RunRecord, read, words
+from etcdtui.procedures.kinds import get_kind
 from etcdtui.refusals import Refusal
+from etcdtui.text import age, clean
 
-__all__ = ["Entry", "Journal", "JournalError", "Record", "RunRecord", "without_secrets"]
+__all__ = ["Entry", "Journal", "JournalError", "Record", "RunRecord", "refuse_second_run", "without_secrets"]
 
 _ID = re.compile(r"^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$")
 _SECRETS = re.compile(
@@ -89,8 +91,16 @@ class Journal:
         """Open the record of a procedure: a new one, or that of an interrupted run to resume.
 
         The returned run contains the entries so far. Raises JournalError, and NotAllowed if another process
-        runs it.
+        runs it, or another run of an exclusive kind.
         """
+        header = procedure.header()
+        if not get_kind(header.procedure).exclusive or os.path.exists(self._path(procedure.id)):
+            return self._begin(procedure, now)
+        with _lock_folder(self.directory):
+            refuse_second_run(self.runs(header.cluster), header.procedure, now)
+            return self._begin(procedure, now)
+
+    def _begin(self, procedure: Recorded, now: float) -> tuple[Record, RunRecord]:
         path = self._path(procedure.id)
         who = myself()
         record = self._open(path, procedure.id)
@@ -199,6 +209,30 @@ class Journal:
         except JournalError:
             record.close()
             raise
+
+
+def refuse_second_run(runs: Iterable[RunRecord], kind: str, now: float) -> None:
+    """Raises NotAllowed if one of ``runs`` is of this kind and alive."""
+    for run in runs:
+        if run.kind == kind and run.alive:
+            who = f"{clean(str(run.who))}, process {run.who.pid}"
+            raise NotAllowed(
+                f"{who}, is at it already: “{clean(run.title)}” began {age(now - run.began)} ago.",
+                "Wait for its end, or end that one first.",
+                code=Refusal.BUSY,
+            )
+
+
+@contextmanager
+def _lock_folder(directory: Path) -> Iterator[None]:
+    """Without a lock where the file system has none. An unusable folder is reported by the record."""
+    with ExitStack() as stack:
+        with suppress(OSError):
+            directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+            descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
+            stack.callback(os.close, descriptor)
+            fcntl.flock(descriptor, fcntl.LOCK_EX)
+        yield
 
 
 def _lock(descriptor: int) -> None:

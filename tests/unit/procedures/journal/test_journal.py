@@ -9,6 +9,10 @@ import socket
 import stat
 import subprocess
 import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -36,6 +40,22 @@ def begun(journal: Journal, plan: Procedure = PLAN) -> None:
     record, _ = journal.begin(plan, NOW)
     record.write(NOW + 1, "state", "short", state="running", sentence="It runs.")
     record.close()
+
+
+def test_one_of_many_backups_begun_at_once_is_recorded(journal):
+    def begin(number):
+        barrier.wait(GIVE_UP)
+        with suppress(NotAllowed):
+            return journal.begin(replace(PLAN, kind="backup", id=f"backup-{number}"), NOW)[0]
+
+    barrier = threading.Barrier(8)
+    with ThreadPoolExecutor(8) as pool:
+        (record,) = filter(None, pool.map(begin, range(8)))
+    assert len(journal.runs()) == 1
+    begun(journal, replace(PLAN, kind="backup", id="elsewhere", cluster="another"))
+    record.close()
+    begun(journal, replace(PLAN, kind="backup", id="later"))
+    assert len(journal.runs()) == 3
 
 
 class TestWriting:
