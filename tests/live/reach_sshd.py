@@ -117,7 +117,7 @@ class Sshd:
         return self.log.read_text().count("Accepted publickey")
 
     def signal(self, number: signal.Signals, *pids: int) -> None:
-        for pid in pids or (self.pid,):
+        for pid in pids:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, number)
 

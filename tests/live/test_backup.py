@@ -211,16 +211,16 @@ from etcdtui.config import clusters as config
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.lab import control
-from etcdtui.model.backups.manifest import SUFFIX
 from etcdtui.procedures.backup import plan as backup
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.procedure import *
+from etcdtui.procedures.engine.events import StepChanged, UserAnswer
+from etcdtui.procedures.states import Choice, StepState
 lab, state, name, host = sys.argv[1:]
 cluster = Cluster(config.load(pathlib.Path(lab) / "clusters.toml").cluster(None), pathlib.Path(state))
 cluster.start()
 def emit(event):
     if isinstance(event, StepChanged) and Choice.GO in event.choices:
-        engine.answer(Answer(Choice.GO))
+        engine.answer(UserAnswer(Choice.GO))
     if isinstance(event, StepChanged) and event.step == "take" and event.state is StepState.RUNNING:
         control.send(pathlib.Path(lab), "freeze", host)
 import time
@@ -239,7 +239,8 @@ print(engine.run(), flush=True)
 
 @pytest.mark.long
 def test_killed_in_the_middle_and_resumed(cluster: Watched, tmp_path: Path) -> None:
-    host = plan(cluster).decided.host
+    planned = plan(cluster)
+    host, before = planned.decided.host, len([s for s in sets(cluster, planned) if s.complete])
     name = f"backup-live-{secrets.token_hex(4)}"
     words = [str(cluster.lab.directory), str(tmp_path), name, host]
     child = subprocess.Popen(
@@ -256,11 +257,11 @@ def test_killed_in_the_middle_and_resumed(cluster: Watched, tmp_path: Path) -> N
         assert journal.read(name).alive
     finally:
         os.kill(child.pid, signal.SIGKILL)
-        child.communicate()
+        said, _ = child.communicate()
+    assert "Traceback" not in said, said
     left = journal.read(name)
     assert left.resumable and left.last_step is not None and left.last_step.key == "take"
     made = resume(left)
-    before = len([s for s in sets(cluster, made) if s.complete])
     cluster.lab.do("thaw", host)
     cluster.healthy()
     again = Run(cluster, made, journal)

@@ -18,6 +18,7 @@ from etcdtui.stores.directory import DirectoryStore
 from etcdtui.stores.download import fetch
 from etcdtui.stores.nexus import NexusStore
 from tests.live.storing import LOGIN, NGINX, Nexus, make_certificate, nexus_serving, nginx_serving
+from tests.waiting import until
 
 pytestmark = pytest.mark.live
 DATA = os.urandom(3 * BLOCK + 77)
@@ -162,7 +163,7 @@ def test_nginx_goes_on_in_the_middle(tmp_path: Path, certificate: Path) -> None:
         part_of(here / "x").write_bytes(DATA[: BLOCK + 3])
         store = NexusStore("nginx", url, login=LOGIN, ca=str(certificate / "crt"))
         assert bring(store, here / "x").sha256 == SUM
-        assert f'" 206 {len(DATA) - BLOCK - 3} ' in (folder / "access.log").read_text()
+        until(lambda: f'" 206 {len(DATA) - BLOCK - 3} ' in (folder / "access.log").read_text())
 
 
 def test_a_folder_goes_on_in_the_middle_and_is_dropped_when_it_was_cut(tmp_path: Path) -> None:

@@ -22,6 +22,8 @@ def test_a_cluster_in_the_middle_of_such_an_update_is_healthy(tmp_path: Path) ->
             code, told = watch.status()
             assert code == 0, told
             lab.do("stop", "masternode2")
-            seen = watch.until(lambda seen: seen.health.level is Level.DEGRADED)
+            seen = watch.until(
+                lambda seen: seen.health.level is Level.DEGRADED and seen.member("masternode2").problem
+            )
             problem = seen.member("masternode2").problem
             assert problem and problem.fault is Fault.REFUSED

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterator
 from datetime import UTC, datetime
 from pathlib import Path
@@ -16,7 +17,7 @@ from etcdtui.model.backups.verification import Check, Outcome
 from etcdtui.model.cluster.health import judge
 from etcdtui.procedures.backup.manifests import content
 from etcdtui.procedures.engine.engine import Engine
-from etcdtui.procedures.engine.events import Event, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, Finished, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.member.maintenance import MaintenanceRequest
@@ -24,6 +25,7 @@ from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Choice, Ending, StepState
 from tests.live.labs import Lab
 from tests.live.watched import Seen, Watched, watched
+from tests.waiting import GIVE_UP
 
 pytestmark = pytest.mark.live
 
@@ -49,7 +51,7 @@ def backed_up(watch: Watched) -> None:
     taken = datetime.now(UTC)
     stamp = taken.strftime("%Y-%m-%d_%H%M%S")
     folder = watch.cluster.backup_locations.folder / folder_name(stamp, "masternode2")
-    folder.mkdir(mode=0o700, parents=True)
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)  # the test before may be of this second
     files = []
     for name, size in ((f"snapshot_{stamp}.db", 512 + 32), (f"static_kuberesources_{stamp}.tar.gz", 100)):
         (folder / name).write_bytes(bytes(size))
@@ -69,17 +71,32 @@ class Watch:
 
     def __init__(self, watch: Watched, procedure: Procedure, journal: Journal) -> None:
         self.engine = Engine(procedure, watch.cluster, journal, self._emit)
+        self._end = time.monotonic() + GIVE_UP
+        self._failure: Exception | None = None
         self.events: list[Event] = []
         self.when: list[tuple[Callable[[Event], bool], Callable[[], object]]] = []
+
+    def run(self) -> Finished:
+        finished = self.engine.run()
+        if self._failure:
+            raise self._failure
+        return finished
 
     def _emit(self, event: Event) -> None:
         self.events.append(event)
         for happens, act in list(self.when):
             if happens(event):
                 self.when.remove((happens, act))
-                act()
+                try:
+                    act()
+                except Exception as failure:  # the engine would only log it, and wait for ever
+                    self._failure = failure
+                    self.engine.leave()
         if isinstance(event, StepChanged) and Choice.GO in event.choices:
             self.engine.answer(UserAnswer(Choice.GO, step=event.step))
+        elif isinstance(event, StepChanged) and Choice.RETRY in event.choices:  # a member was slow just then
+            choice = Choice.RETRY if time.monotonic() < self._end else Choice.STOP
+            self.engine.answer(UserAnswer(choice, step=event.step))
 
     def states(self, step: str) -> list[StepState]:
         return [e.state for e in self.events if isinstance(e, StepChanged) and e.step == step]
@@ -121,7 +138,7 @@ def test_the_leader_hands_over_goes_and_comes_back(cluster: Watched, tmp_path: P
     run.when.append(
         (lambda e: isinstance(e, Progress) and e.step == "back" and "is down since" in e.awaiting, bring_back)
     )
-    finished = run.engine.run()
+    finished = run.run()
     assert finished.ending is Ending.DONE, (finished.sentence, run.awaited[-3:])
     assert run.when == [] and run.states("move")[-1] is StepState.DONE
     assert finished.sentence.startswith(f"{leader} is back after ")
@@ -176,7 +193,7 @@ def test_a_follower_must_not_go_while_another_is_down(cluster: Watched, tmp_path
     cluster.until(lambda seen: not seen.member(second.member.name).well)
     view = cluster.look().view
     made = Operations(cluster.cluster, tmp_path).plan(MaintenanceRequest(first.member.id), view)
-    finished = Watch(cluster, made, Journal(tmp_path / "journal")).engine.run()
+    finished = Watch(cluster, made, Journal(tmp_path / "journal")).run()
     assert finished.ending is Ending.REFUSED
     assert finished.sentence.startswith(f"Do not take {first.member.name} down: quorum would be lost: 1 of 3")
     assert second.member.name in finished.sentence

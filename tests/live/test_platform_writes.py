@@ -31,8 +31,12 @@ PACE = replace(QUICK, answer=10.0)
 
 @pytest.fixture(scope="module")
 def watch(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Watched]:
-    with Lab(keys=50, pace=0.05) as lab, watched(lab, tmp_path_factory.mktemp("state")) as made:
-        yield made
+    with Lab(keys=50, pace=0.05) as lab:
+        # Beside a slow login the API would be tried, which adds commands to the log.
+        text = lab.config.read_text()
+        lab.config.write_text(text.replace("[clusters.lab]\n", '[clusters.lab]\nreach = "ssh"\n', 1))
+        with watched(lab, tmp_path_factory.mktemp("state")) as made:
+            yield made
 
 
 def test_the_guard_goes_off_and_on_again(watch: Watched) -> None:

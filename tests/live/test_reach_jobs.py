@@ -269,13 +269,15 @@ def test_a_job_survives_its_connection(tmp_path, job):
         pytest.skip("no sshd on this machine")
     with stopping(Sshd(tmp_path / "server")) as server:
         runner = server.runner()
-        it = job("sh", "-c", "sleep 0.7; echo survived")
+        os.mkfifo(gate := tmp_path / "gate")
+        it = job("sh", "-c", f"cat {gate}; echo survived")
         start(runner, it, 10)
         server.signal(signal.SIGKILL, *server.sessions())
         until(lambda: not connected(runner))
         runner.close()
         runner = server.runner()
         assert look(runner, it).state == "running"
+        gate.write_text("")
         assert until_ended(runner, it).stdout == b"survived\n"
         runner.close()
 

@@ -416,10 +416,15 @@ def test_a_connection_that_dies_is_replaced(server):
 def test_a_connection_that_dies_under_a_command(server):
     runner = server.runner()
     runner.run(("true",), timeout=GIVE_UP)
-    killer = threading.Timer(0.3, lambda: server.signal(signal.SIGKILL, *server.sessions()))
-    killer.start()
+    sleep = ("sleep", f"60.{os.getpid()}")
+
+    def kill_sessions():
+        until(lambda: running(*sleep))
+        server.signal(signal.SIGKILL, *server.sessions())
+
+    threading.Thread(target=kill_sessions).start()
     with pytest.raises(Unreachable, match="broke while a command was running") as caught:
-        runner.run(("sleep", "5"), timeout=GIVE_UP)
+        runner.run(sleep, timeout=GIVE_UP)
     assert not isinstance(caught.value, TimedOut)
     assert "not known" in caught.value.hint
     stream = runner.stream(("cat",), timeout=GIVE_UP)

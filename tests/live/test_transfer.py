@@ -72,6 +72,12 @@ def mode(path):
     return stat.S_IMODE(path.stat().st_mode)
 
 
+@pytest.fixture(autouse=True)
+def report_every_block(monkeypatch):
+    """Faults are made at a reported size. On a fast machine the next report would be the last."""
+    monkeypatch.setattr("etcdtui.local_files._OFTEN", 0.0)
+
+
 def test_a_file_arrives_as_it_is(runner, source, target, content):
     told: list[Moved] = []
     came = fetch_one(runner, str(source), target, size=SIZE, progress=told.append)
@@ -102,10 +108,7 @@ exec sleep 60
 
 
 @pytest.mark.parametrize("share", [0.1, 0.5, 0.99])
-def test_a_dropped_line_is_taken_up_where_it_broke(
-    server, runner, source, target, content, share, tmp_path, monkeypatch
-):
-    monkeypatch.setattr("etcdtui.local_files._OFTEN", 0.0)
+def test_a_dropped_line_is_taken_up_where_it_broke(server, runner, source, target, content, share, tmp_path):
     at = int(SIZE * share)
     sudo = tmp_path / "sudo"
     sudo.write_text(STUCK.format(at=at + len(BEGIN), flag=tmp_path / "flag"))

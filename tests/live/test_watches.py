@@ -142,16 +142,12 @@ def test_a_watch_is_told_as_it_happens_and_ends_when_its_time_is_over(
     lab: Lab, wire: Wire, etcd: Etcd
 ) -> None:
     began = revision(wire)
-    events = wire.watch(
-        "/api/v1/namespaces/shop/configmaps",
-        resourceVersion=began,
-        timeoutSeconds=1,
-        fieldSelector="metadata.name=wanted",
-    )
+    path, wanted = "/api/v1/namespaces/shop/configmaps", "metadata.name=wanted"
+    assert list(wire.watch(path, resourceVersion=began, timeoutSeconds=1, fieldSelector=wanted)) == []
+    events = wire.watch(path, resourceVersion=began, timeoutSeconds=HANGS, fieldSelector=wanted)
     etcd.put(f"{PLACE}/shop/unwanted")
     etcd.put(f"{PLACE}/shop/wanted")
     assert told(itertools.islice(events, 1)) == [("ADDED", "wanted")]
-    assert list(events) == []
 
 
 @NEW

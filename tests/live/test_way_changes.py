@@ -16,7 +16,7 @@ from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
 from tests.live.labs import Lab
 from tests.live.watched import watched
-from tests.waiting import until
+from tests.waiting import GIVE_UP, until
 
 pytestmark = [pytest.mark.live, pytest.mark.long]
 
@@ -27,6 +27,12 @@ HOST = "masternode2"
 def lab() -> Iterator[Lab]:
     with Lab(keys=300) as running:
         yield running
+
+
+@pytest.fixture(autouse=True)
+def wait_for_ssh(monkeypatch):
+    """On a busy machine the API would be tried beside a slow login."""
+    monkeypatch.setattr("etcdtui.monitoring.hosts.host_way.PREFER", GIVE_UP)
 
 
 def test_with_ssh_nothing_is_made_on_the_cluster(lab: Lab, tmp_path: Path) -> None:
