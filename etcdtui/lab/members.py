@@ -13,7 +13,6 @@ import time
 from dataclasses import dataclass
 from typing import Any
 
-from etcdtui.lab import paths as places
 from etcdtui.lab.paths import Node
 
 INTERVAL = 0.5
@@ -40,9 +39,9 @@ def connect(node: Node, timeout: float) -> socket.socket:
     If its etcd is too old for the configured separate port, that is the client port.
     """
     try:
-        connection = socket.create_connection((places.LOOPBACK, node.http), timeout)
+        connection = socket.create_connection((node.address, node.http), timeout)
     except ConnectionRefusedError:
-        connection = socket.create_connection((places.LOOPBACK, node.client), timeout)
+        connection = socket.create_connection((node.address, node.client), timeout)
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     return connection
 
@@ -60,8 +59,8 @@ class Gateway:
         try:
             if self._connection is None:
                 context, plain = access(self._node), connect(self._node, self._timeout)
-                self._connection = http.client.HTTPSConnection(places.LOOPBACK, self._node.client)
-                self._connection.sock = context.wrap_socket(plain, server_hostname=places.LOOPBACK)
+                self._connection = http.client.HTTPSConnection(self._node.address, self._node.client)
+                self._connection.sock = context.wrap_socket(plain, server_hostname=self._node.address)
             self._connection.request("POST", path, json.dumps(body), {"Content-Type": "application/json"})
             answer = self._connection.getresponse()
             document = json.loads(answer.read())
@@ -187,6 +186,19 @@ class Monitor:
             self._stopping.wait(INTERVAL if seen.at else _IMPATIENT)
         with contextlib.suppress(OSError):
             gateway.close()
+
+
+class Readiness:
+    """The readiness probe of etcd's containers. An answer of the container before does not count."""
+
+    def __init__(self, monitor: Monitor) -> None:
+        self._monitor = monitor
+        self._containers: dict[str, tuple[str, float]] = {}  # by node: the ID, and when it was first seen
+
+    def is_ready(self, name: str, container_id: str) -> bool:
+        if self._containers.get(name, ("", 0.0))[0] != container_id:
+            self._containers[name] = (container_id, time.monotonic())
+        return self._monitor.healthy(name) and self._monitor.seen(name).at > self._containers[name][1]
 
 
 def _member(document: dict[str, Any]) -> Member:

@@ -5,20 +5,24 @@ from __future__ import annotations
 import copy
 import threading
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from http import HTTPStatus
 
 from etcdtui.lab.metadata import Document, now
 
 # Stored resources by their names in the API's messages.
+CONFIG_MAPS = "configmaps"  # of the etcd operator only: all others are in etcd
 CSRS = "certificatesigningrequests.certificates.k8s.io"
 ETCDS = "etcds.operator.openshift.io"
+LEASES = "leases.coordination.k8s.io"
 MACHINES = "machines.machine.openshift.io"
 MACHINE_SETS = "controlplanemachinesets.machine.openshift.io"
 NODES = "nodes"
 POOLS = "machineconfigpools.machineconfiguration.openshift.io"
 PODS = "pods"  # of OVN-Kubernetes only: those of etcd are built from its processes
 SECRETS = "secrets"
+
+Checkpoint = dict[str, dict[str, Document]]
 
 
 def operator_resource(plural: str) -> str:
@@ -151,6 +155,15 @@ class Store:
                     meta["generation"] = known["metadata"].get("generation", 1) + 1
                 self._objects[resource][name] = changed
             return copy.deepcopy(changed)
+
+    def make_checkpoint(self, resources: Iterable[str]) -> Checkpoint:
+        """The present objects of these resources. They are not copied, because none is ever modified."""
+        with self._lock:
+            return {resource: dict(self._objects.get(resource, {})) for resource in resources}
+
+    def rewind(self, checkpoint: Checkpoint) -> None:
+        with self._lock:
+            self._objects |= {resource: dict(objects) for resource, objects in checkpoint.items()}
 
     def delete(self, resource: str, name: str) -> Document:
         """Delete an object. Raises ApiRefusal."""

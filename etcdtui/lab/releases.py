@@ -20,8 +20,9 @@ class LabRelease:
 
     checked (verifies backups and snapshots), first (stops etcd before the others, and restores it with the
     pod on disk), bump (a restore can raise the revision), only (stops and restores only etcd), guard (no
-    rollouts unless a failure is tolerated), guard-pods (static pods instead of a Deployment), csr-v1, split
-    (a folder for each kind of certificate), exec-v5 (its API can close a command's input).
+    rollouts unless a failure is tolerated), guard-minimum (the guard first counts the healthy members),
+    guard-pods (static pods instead of a Deployment), lease (the operator's lock is a Lease), csr-v1, split (a
+    folder for each kind of certificate), exec-v5 (its API can close a command's input).
     """
 
     name: str
@@ -50,9 +51,10 @@ def _words(*words: str) -> frozenset[str]:
 
 
 _SINCE_6 = _words("checked", "csr-v1")
-_SINCE_10 = _SINCE_6 | {"guard"}
+_SINCE_10 = _SINCE_6 | {"guard", "lease"}
 _SINCE_12 = _SINCE_10 | {"guard-pods", "first", "bump"}
-_SINCE_18 = _words("checked", "csr-v1", "guard", "guard-pods", "only")
+_SINCE_18 = _words("checked", "csr-v1", "guard", "guard-pods", "lease", "only")
+_SINCE_19 = _SINCE_18 | {"guard-minimum"}
 
 ERAS = {
     era.name: era
@@ -61,8 +63,8 @@ ERAS = {
         LabRelease("4.10", "4.10.67", "v1.23.17", _PODS, _SINCE_10),
         LabRelease("4.12", "4.12.45", "v1.25.14", _READY, _SINCE_12),
         LabRelease("4.16", "4.16.3", "v1.29.6", _READY, _SINCE_12),
-        LabRelease("4.19", "4.19.7", "v1.32.6", _NEWEST, _SINCE_18),
-        LabRelease("newest", "4.21.2", "v1.34.2", _NEWEST, _SINCE_18),
+        LabRelease("4.19", "4.19.7", "v1.32.6", _NEWEST, _SINCE_19),
+        LabRelease("newest", "4.21.2", "v1.34.2", _NEWEST, _SINCE_19),
     )
 }
 DEFAULT = ERAS["4.16"]

@@ -14,6 +14,7 @@ from etcdtui.lab.hosts.fleet import Host
 from etcdtui.lab.members import Member
 from etcdtui.lab.object_store import operator_resource
 from etcdtui.lab.operators import quorum_guard as guard
+from etcdtui.lab.operators.control_plane import OTHERS
 from etcdtui.lab.supervisor import Supervisor
 
 
@@ -31,7 +32,7 @@ def status(lab: Supervisor) -> str:
         "guard": _guard(lab),
         "runaway": lab.runaway is not None,
         "orders": [asdict(order) for order in lab.orders],
-        "revisions": {name: rollout.message for name, rollout in lab.operator.rollouts.items()},
+        "revisions": {name: lab.operator.read_rollout(name).message for name in ("etcds", *OTHERS)},
         "nodes": {h.node.name: _host(lab, h) | {"node": h.node.name in known} for h in lab.fleet.hosts},
     }
     return json.dumps(told, indent=2)

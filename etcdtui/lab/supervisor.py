@@ -28,7 +28,7 @@ from etcdtui.lab.members import Monitor
 from etcdtui.lab.metadata import Document, Maker, now
 from etcdtui.lab.object_store import NODES, Store, operator_resource
 from etcdtui.lab.operators import machine_config_pools as pools
-from etcdtui.lab.operators.etcd import OTHERS, Operator
+from etcdtui.lab.operators.control_plane import OTHERS, ControlPlaneOperators
 from etcdtui.lab.operators.machines import Machines
 from etcdtui.lab.operators.node_joining import Joining, register
 from etcdtui.lab.operators.revision_file import record_revisions
@@ -86,7 +86,7 @@ class Supervisor:
         self.fleet.changed = self._tell_of_hosts
         self._found_cluster(access)
         self.api_wanted = True
-        self.operator = Operator(
+        self.operator = ControlPlaneOperators(
             self.fleet, self.store, self.keyring, self.monitor, access, pace, lambda: self.api.up
         )
         joining = Joining(self.fleet, self.store, Authority("kube-csr-signer"), pace)
@@ -115,6 +115,7 @@ class Supervisor:
         self.fleet.start_ssh(self.say)
         self.say("waiting for a quorum")
         self._wait_for_members()
+        self.operator.adopt()
         if keys:
             self.say(f"writing {keys} keys like a cluster's")
             try:
@@ -123,7 +124,6 @@ class Supervisor:
                 raise CommandFailed(f"etcd did not take the lab's keys: {exc}.") from exc
         self.say("starting the API server and the etcd operator")
         self.api.start()
-        self.operator.look()
         self._controllers = [self._spawn(self.machines.work), self._spawn(self.operator.work)]
         self._spawn(self._watch_api)
         if keys:
@@ -173,8 +173,9 @@ class Supervisor:
 
     def _found_cluster(self, access: tree.ApiAccess) -> None:
         """State after an installation: nodes, secrets, operators, and the static pods on every host."""
-        for node, kind in self.keyring.missing(self.plan):
-            self.keyring.make(node, kind)
+        for node, kind in self.keyring.list_missing(self.plan.nodes):
+            self.keyring.issue(node, kind)
+        self.keyring.collect(self.plan.nodes)
         pools.found(self.store, "master", "worker")
         for node in self.plan.nodes:
             register(self.store, node.name)

@@ -18,6 +18,10 @@ class Pace:
     install: float = 2.5  # for an installer pod on one node
     ports: float = 1.0  # until etcd's ports are free after its end
     settle: float = 1.0  # until a changed specification becomes a revision
+    sign: float = 1.0  # for the etcd operator to issue one certificate
+    report: float = 2.0  # between two of its checks of members and nodes; its conditions lag by one or two
+    renew: float = 2.0  # between two renewals of its Lease
+    takeover: float = 12.0  # from the end of an outage of the API until it has its Lease again
 
     def scaled(self, factor: float) -> Self:
         """All delays multiplied by ``factor``."""

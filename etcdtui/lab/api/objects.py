@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import uuid
-from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
@@ -11,9 +10,10 @@ from etcdtui.lab import paths as places
 from etcdtui.lab.hosts.debug_pods import DebugPods
 from etcdtui.lab.hosts.fleet import Fleet, Host
 from etcdtui.lab.members import Monitor
-from etcdtui.lab.metadata import NAMESPACE, Condition, Document, Maker, condition
-from etcdtui.lab.object_store import ETCDS, MACHINE_SETS, MACHINES, NODES, Store, operator_resource
-from etcdtui.lab.operators.etcd import OTHERS, Operator
+from etcdtui.lab.metadata import NAMESPACE, Document, Maker, condition
+from etcdtui.lab.object_store import MACHINE_SETS, MACHINES, NODES, Store
+from etcdtui.lab.operators.conditions import summarize
+from etcdtui.lab.operators.control_plane import OTHERS, ControlPlaneOperators
 from etcdtui.lab.operators.machines import Machines
 from etcdtui.lab.paths import Plan
 from etcdtui.lab.timing import Pace
@@ -43,7 +43,7 @@ class LabObjects:
     fleet: Fleet
     store: Store
     monitor: Monitor
-    operator: Operator
+    operator: ControlPlaneOperators
     machines: Machines
     pace: Pace
     maker: Maker
@@ -124,40 +124,12 @@ def etcd_resource(world: LabObjects) -> list[Document]:
     """etcds/cluster, as maintained by its operator."""
     if world.hosted:
         return []
-    operator = world.operator
-    current, targets, latest = operator.revisions()
-    status = {
-        "conditions": [c.document() for c in operator.conditions()],
-        "latestAvailableRevision": latest,
-        "nodeStatuses": _node_statuses(current, targets),
-        "readyReplicas": sum(world.monitor.healthy(name) for name in current),
-    }
-    return [{**kept, "status": status} for kept in world.store.list(ETCDS)]
+    return [world.operator.read_resource("etcds")]
 
 
 def other_operator(world: LabObjects, plural: str) -> list[Document]:
     """kubeapiservers, kubecontrollermanagers or kubeschedulers, each with one object "cluster"."""
-    rollout, born = world.operator.rollouts[plural], world.maker.born
-    app = OTHERS[plural].removesuffix("-pod")
-    running = [host for host in world.cluster_hosts() if world.pod_is_there(host, app)]
-    reason = "AllNodesAtLatestRevision" if rollout.done else ""
-    active = f"{len(running)} nodes are active; {rollout.message}"
-    status = {
-        "conditions": [
-            condition("NodeInstallerProgressing", not rollout.done, reason, rollout.message, rollout.since),
-            condition("StaticPodsAvailable", bool(running), "AsExpected", active, born),
-        ],
-        "latestAvailableRevision": rollout.latest,
-        "nodeStatuses": _node_statuses(rollout.current, rollout.targets),
-    }
-    return [{**kept, "status": status} for kept in world.store.list(operator_resource(plural))]
-
-
-def _node_statuses(current: Mapping[str, int], targets: Mapping[str, int]) -> list[Document]:
-    return [
-        {"nodeName": name, "currentRevision": revision, "targetRevision": targets.get(name, 0)}
-        for name, revision in current.items()
-    ]
+    return [world.operator.read_resource(plural)]
 
 
 def cluster_operators(world: LabObjects) -> list[Document]:
@@ -227,14 +199,10 @@ def network(world: LabObjects) -> Document:
 def _cluster_operator(world: LabObjects, name: str) -> Document:
     available, degraded, progressing = (True, "All is well"), (False, "All is well"), (False, "All is well")
     if name == "etcd":
-        operator = world.operator
-        available = _said(operator.condition("EtcdMembersAvailable"), available)
-        progressing = _said(operator.condition("NodeInstallerProgressing"), progressing)
-        bad = [c for c in operator.conditions() if c.type.endswith("Degraded") and c.status]
-        fine = operator.condition("EtcdMembersDegraded")
-        degraded = (True, "\n".join(f"{c.type}: {c.message}" for c in bad)) if bad else _said(fine, degraded)
+        summary = summarize(world.operator.read_resource("etcds")["status"]["conditions"])
+        available, progressing, degraded = ((report.status, report.message) for report in summary)
     elif name in _ROLLOUTS:
-        rollout = world.operator.rollouts[_ROLLOUTS[name]]
+        rollout = world.operator.read_rollout(_ROLLOUTS[name])
         hosts = world.cluster_hosts()
         missing = [host.node.name for host in hosts if not world.pod_is_there(host, name)]
         running = len(hosts) - len(missing)
@@ -256,7 +224,3 @@ def _cluster_operator(world: LabObjects, name: str) -> Document:
             "versions": [{"name": "operator", "version": world.plan.era.openshift}],
         },
     }
-
-
-def _said(told: Condition | None, otherwise: tuple[bool, str]) -> tuple[bool, str]:
-    return (bool(told.status), f"{told.type}: {told.message}") if told else otherwise

@@ -16,7 +16,8 @@ def pods(world: LabObjects) -> list[Document]:
     found: list[Document] = []
     if world.hosted:
         return found
-    current, targets, _ = world.operator.revisions()
+    rollout = world.operator.read_rollout("etcds")
+    current, targets = rollout.current, dict([rollout.target] if rollout.target else [])
     for host in world.cluster_hosts():
         name = host.node.name
         etcd = _etcd_pod(world, host)
@@ -49,7 +50,9 @@ def _etcd_pod(world: LabObjects, host: Host) -> Document | None:
         "spec": {
             "nodeName": node.name,
             "hostNetwork": True,
-            "containers": [{"name": c.name, "image": c.image} for c in pod.containers],
+            "containers": [
+                {"name": c.name, "image": c.image, "command": list(c.command)} for c in pod.containers
+            ],
         },
         "status": {
             "phase": "Running",

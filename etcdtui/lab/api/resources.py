@@ -122,6 +122,12 @@ _ALL = (
         partial(stored, "secrets"),
         frozenset({"delete"}),
     ),
+    Resource(
+        "/apis/coordination.k8s.io/v1/namespaces/openshift-etcd-operator/leases",
+        "Lease",
+        "coordination.k8s.io/v1",
+        partial(stored, "leases.coordination.k8s.io"),
+    ),
     _operator_resource("etcds", "Etcd", objects.etcd_resource),
     *(
         _operator_resource(plural, kind, partial(objects.other_operator, plural=plural))

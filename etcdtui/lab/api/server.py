@@ -35,7 +35,7 @@ from etcdtui.lab.api.rights import Account
 from etcdtui.lab.api.selectors import selected
 from etcdtui.lab.api.watches import Watches
 from etcdtui.lab.metadata import Document
-from etcdtui.lab.object_store import ApiRefusal, bad_request, no_such_path, not_allowed
+from etcdtui.lab.object_store import CONFIG_MAPS, ApiRefusal, bad_request, no_such_path, not_allowed
 from etcdtui.lab.releases import LabRelease
 
 # Seconds that the API waits for etcd before it reports an error.
@@ -195,10 +195,19 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             self._send(HTTPStatus.OK, log.encode(), "text/plain")
         elif sample := samples.read(path, self._world):
             self._json(HTTPStatus.OK, sample)
+        elif revision := self._find_revision_object(path):
+            self._json(HTTPStatus.OK, {"kind": configmaps.KIND, "apiVersion": configmaps.VERSION, **revision})
         elif wanted := configmaps.asked(path):
             self._of_etcd(wanted, query)
         else:
             self._objects(path, query)
+
+    def _find_revision_object(self, path: str) -> Document | None:
+        """A ConfigMap that the etcd operator made for a revision."""
+        wanted = configmaps.asked(path)
+        if wanted is None or wanted.namespace != "openshift-etcd" or not wanted.name:
+            return None
+        return self._world().store.find(CONFIG_MAPS, wanted.name)
 
     def _of_etcd(self, wanted: Asked, query: dict[str, str]) -> None:
         known = self.server.owner.watches

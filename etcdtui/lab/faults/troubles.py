@@ -200,5 +200,4 @@ def renew(node: Node, authority: Authority, kind: str, days: float = 1095) -> No
 
 def _rollout(lab: Supervisor, on: bool, said: str) -> str:
     lab.operator.progressing = on
-    lab.operator.look()
     return said

@@ -25,6 +25,7 @@ from etcdtui.lab.hosts.pod import Container, Pod, parse
 from etcdtui.lab.metadata import written
 from etcdtui.lab.paths import Node
 
+_INSTALLER = ("installer", "installer")  # pod and container
 POLL = 0.2
 BACKOFF = (1.0, 2.0, 4.0, 8.0, 10.0)
 _SETTLED = 20.0  # a container that ran this long is restarted without a delay
@@ -129,6 +130,19 @@ class Kubelet:
             self._stop_process(self._run.pod.grace if self._run else 0)
             self._hangs = hangs
             self._sync()
+
+    def start_installer(self) -> None:
+        """Show a running container of the etcd operator's installer pod."""
+        with self._lock:
+            self._states[_INSTALLER] = ContainerState(
+                secrets.token_hex(32), *_INSTALLER, "openshift-etcd", "localhost/operator:lab", "running"
+            )
+            self._write()
+
+    def end_installer(self) -> None:
+        with self._lock:
+            if self._states.pop(_INSTALLER, None) and not self._stopping.is_set():
+                self._write()
 
     @property
     def held(self) -> bool:

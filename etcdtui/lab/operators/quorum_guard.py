@@ -1,4 +1,4 @@
-"""Simulated quorum guard of the etcd operator: no rollouts if the cluster tolerates no failure."""
+"""Simulated quorum guard of the etcd operator: no new revision if the cluster tolerates no failure."""
 
 from __future__ import annotations
 
@@ -6,8 +6,10 @@ from collections.abc import Callable, Sequence
 
 from etcdtui.lab.members import Member
 from etcdtui.lab.metadata import Document
+from etcdtui.lab.releases import LabRelease
 
 OVERRIDE = "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"
+MIN_HEALTHY_MEMBERS = 3
 
 
 def overridden(spec: Document) -> bool:
@@ -17,22 +19,31 @@ def overridden(spec: Document) -> bool:
     return value is True or value == "true"
 
 
-def intolerant(members: Sequence[Member], healthy: Callable[[str], bool]) -> str:
-    """Why the cluster tolerates no failure, as the operator's message; empty if it does."""
-    total = len(members)
-    quorum = total // 2 + 1
-    alive = sum(bool(m.name) and healthy(m.name) for m in members)
-    if total - quorum < 1:
-        said = f"etcd cluster has quorum of {quorum}"
-    elif alive - quorum < 1:
-        said = f"etcd cluster has quorum of {quorum} and {alive} healthy members"
+def explain_refusal(
+    release: LabRelease, spec: Document, members: Sequence[Member], is_healthy: Callable[[Member], bool]
+) -> str:
+    """The operator's message if the guard would refuse a revision; else empty."""
+    replicas = spec["observedConfig"]["controlPlane"]["replicas"]
+    if "guard" not in release.has or overridden(spec) or replicas < MIN_HEALTHY_MEMBERS:
+        return ""
+    healthy = sum(map(is_healthy, members))
+    if "guard-minimum" in release.has and healthy < MIN_HEALTHY_MEMBERS:
+        return (
+            f"CheckSafeToScaleCluster found {healthy} healthy member(s) out of the {MIN_HEALTHY_MEMBERS} "
+            "required by the HAScalingStrategy"
+        )
+    quorum = len(members) // 2 + 1
+    if len(members) <= quorum:
+        state = f"etcd cluster has quorum of {quorum}"
+    elif healthy <= quorum:
+        state = f"etcd cluster has quorum of {quorum} and {healthy} healthy members"
     else:
         return ""
-    told = " ".join(_health(m, bool(m.name) and healthy(m.name)) for m in members)
-    return f"{said} which is not fault tolerant: [{told}]"
+    details = " ".join(_describe_health(member, is_healthy(member)) for member in members)
+    return f"{state} which is not fault tolerant: [{details}]"
 
 
-def _health(member: Member, healthy: bool) -> str:
+def _describe_health(member: Member, healthy: bool) -> str:
     error = "<nil>" if healthy else "health check failed: context deadline exceeded"
     return (
         f'{{Member:ID:{int(member.id, 16)} name:"{member.name}" peer_urls:"{member.peer_url}" '

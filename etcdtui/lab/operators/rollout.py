@@ -2,59 +2,26 @@
 
 from __future__ import annotations
 
-import time
+import uuid
 from collections import Counter
-from collections.abc import Callable, Hashable
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
 
-from etcdtui.lab.hosts.fleet import Fleet, Host
-from etcdtui.lab.metadata import now
-from etcdtui.lab.paths import Node, Plan
+from etcdtui.lab.metadata import Document
+from etcdtui.lab.operators.environment import Clock, NodeState, StaticPods
+from etcdtui.lab.paths import Node
 from etcdtui.lab.timing import Pace
 
 
 @dataclass(frozen=True, slots=True)
-class Ways:
-    """Functions for one kind of pod.
+class RolloutStatus:
+    """The part of an operator's status that is about revisions."""
 
-    ``inputs``: a changed value requests a new revision, None blocks it for now. ``may``: why no revision may
-    be created, or empty. ``fits``: whether a revision with these inputs works on a node. ``install``: install
-    a revision on a node. ``settled``: whether the node runs it successfully.
-    """
-
-    inputs: Callable[[], Hashable | None]
-    may: Callable[[], str]
-    fits: Callable[[Hashable | None, Node], bool]
-    install: Callable[[Node, int], None]
-    settled: Callable[[Node, int], bool]
-
-
-@dataclass(slots=True)
-class _Installing:
-    name: str
-    revision: int
-    since: float
-    done: bool = False
-
-
-class Rollout:
-    """Revisions of a pod on all nodes. Stepped by its owner, readable by all threads."""
-
-    def __init__(self, fleet: Fleet, plan: Callable[[], Plan], pace: Pace, revision: int, ways: Ways) -> None:
-        self._fleet, self._plan, self._pace, self._ways = fleet, plan, pace, ways
-        self._applied = ways.inputs()
-        self._changed: float | None = None
-        self._at: _Installing | None = None
-        self.latest = revision
-        self.current = {node.name: revision for node in plan().nodes}
-        self.blocked = ""
-        self.since = now()  # time of its last start or end
-
-    @property
-    def targets(self) -> dict[str, int]:
-        """Node with a running installer, and its revision."""
-        at = self._at
-        return {at.name: at.revision} if at else {}
+    latest: int
+    current: Mapping[str, int]  # by node; 0 for a new one
+    target: tuple[str, int] | None  # the node that is being updated, and to which revision
+    inputs: Document  # what the latest revision was made of; ``nodes`` names those that it knows
+    uid: str = ""  # of the latest revision: after a restore, its number is used again
 
     @property
     def done(self) -> bool:
@@ -62,68 +29,125 @@ class Rollout:
 
     @property
     def message(self) -> str:
-        """Number of nodes by revision, as the operator's message."""
-        return revisions_message(self.current, self.latest)
+        """For example ``2 nodes are at revision 6; 1 node is at revision 7``."""
+        counts = Counter(self.current.values())
+        parts = [
+            f"{count} {'node is' if count == 1 else 'nodes are'} at revision {revision}"
+            for revision, count in sorted(counts.items())
+        ]
+        if self.latest not in counts:
+            parts.append(f"0 nodes have achieved new revision {self.latest}")
+        return "; ".join(parts)
 
-    def step(self) -> None:
-        """Do what is possible now; never waits."""
-        done, nodes = self.done, self._plan().nodes
-        # Replaced instead of modified, because other threads read it.
-        self.current = {node.name: self.current.get(node.name, 0) for node in nodes}
-        self._revise()
-        if self._at is None:
-            self._begin(nodes)
-        else:
-            self._go_on(self._at)
-        if done != self.done:
-            self.since = now()
+    def to_fields(self) -> Document:
+        targets = dict([self.target] if self.target else [])
+        return {
+            "latestAvailableRevision": self.latest,
+            "nodeStatuses": [
+                {"nodeName": name, "currentRevision": revision, "targetRevision": targets.get(name, 0)}
+                for name, revision in self.current.items()
+            ],
+            # The real operator keeps this in ConfigMaps and Secrets of the revision.
+            "simulatedRevision": {"inputs": self.inputs, "uid": self.uid},
+        }
 
-    def _revise(self) -> None:
-        wanted = self._ways.inputs()
-        if wanted is None or wanted == self._applied:
-            self._changed, self.blocked = None, ""
+
+def read_status(resource: Document) -> RolloutStatus:
+    status = resource["status"]
+    nodes = status["nodeStatuses"]
+    targets = [(node["nodeName"], node["targetRevision"]) for node in nodes if node["targetRevision"]]
+    return RolloutStatus(
+        latest=status["latestAvailableRevision"],
+        current={node["nodeName"]: node["currentRevision"] for node in nodes},
+        target=targets[0] if targets else None,
+        inputs=status["simulatedRevision"]["inputs"],
+        uid=status["simulatedRevision"]["uid"],
+    )
+
+
+def choose_next_node(status: RolloutStatus, nodes: Sequence[NodeState]) -> NodeState | None:
+    """The node in the worst state goes first, also a dead one, for which the rollout then waits."""
+
+    def rank(state: NodeState) -> tuple[bool, bool, bool, int]:
+        current = status.current[state.name]
+        return state.pod_revision is not None, state.pod_ready, state.pod_revision == current, current
+
+    behind = [state for state in nodes if status.current[state.name] != status.latest]
+    return min(behind, key=rank, default=None)
+
+
+@dataclass(frozen=True, slots=True)
+class _Installer:
+    node: Node
+    revision: int
+    revision_uid: str
+    all_nodes: tuple[Node, ...]
+    started: float
+
+
+class Rollout:
+    """The revision controller and the installer controller. Stepped by its owner; never waits."""
+
+    def __init__(self, pods: StaticPods, pace: Pace, clock: Clock) -> None:
+        self._pods, self._pace, self._clock = pods, pace, clock
+        self._changed_at: float | None = None
+        self._installer: _Installer | None = None
+        self._installed: set[tuple[Node, str]] = set()
+
+    def step(
+        self,
+        status: RolloutStatus,
+        nodes: Sequence[NodeState],
+        inputs: Document,
+        is_blocked: Callable[[RolloutStatus], bool] = lambda status: False,
+    ) -> RolloutStatus:
+        """The next status. ``inputs``: what a revision would be made of now."""
+        status = self._follow_nodes(status, nodes)
+        status = self._make_revision(status, inputs, is_blocked(status))
+        return self._install(status, nodes)
+
+    def finish_installer(self) -> None:
+        """An installer that has started needs neither the operator nor the API to write its manifest."""
+        installer = self._installer
+        if installer is None or self._clock() - installer.started < self._pace.install:
             return
-        moment = time.monotonic()
-        if self._changed is None:
-            self._changed = moment
-        if moment - self._changed < self._pace.settle:
-            return
-        self.blocked = self._ways.may()
-        if not self.blocked:
-            self._applied, self._changed = wanted, None
-            self.latest += 1
+        self._installer = None
+        self._pods.finish_installer(installer.node, installer.revision, installer.all_nodes)
+        self._installed.add((installer.node, installer.revision_uid))
 
-    def _begin(self, nodes: tuple[Node, ...]) -> None:
-        behind = [node for node in nodes if self.current[node.name] != self.latest and self._there(node)]
-        waiting = [node for node in behind if self._ways.fits(self._applied, node)]
-        if waiting:
-            # Like the real operator: unhealthy nodes first, then the oldest revision.
-            first = min(
-                waiting, key=lambda n: (self._ways.settled(n, self.current[n.name]), self.current[n.name])
-            )
-            self._at = _Installing(first.name, self.latest, time.monotonic())
+    def _follow_nodes(self, status: RolloutStatus, nodes: Sequence[NodeState]) -> RolloutStatus:
+        current = {state.name: status.current.get(state.name, 0) for state in nodes}
+        self._installed = {(node, uid) for node, uid in self._installed if node.name in current}
+        target = status.target if status.target and status.target[0] in current else None
+        return replace(status, current=current, target=target)
 
-    def _go_on(self, at: _Installing) -> None:
-        host = self._fleet.find(at.name)
-        if at.name not in self.current or host is None or not host.ready or at.revision != self.latest:
-            self._at = None
-        elif not at.done:
-            if time.monotonic() - at.since >= self._pace.install:
-                self._ways.install(host.node, at.revision)
-                at.done = True
-        elif self._ways.settled(host.node, at.revision):
-            self.current = {**self.current, at.name: at.revision}
-            self._at = None
+    def _make_revision(self, status: RolloutStatus, inputs: Document, blocked: bool) -> RolloutStatus:
+        if inputs == status.inputs or blocked:
+            self._changed_at = None
+            return status
+        if self._changed_at is None:
+            self._changed_at = self._clock()
+        if self._clock() - self._changed_at < self._pace.settle:
+            return status
+        self._changed_at = None
+        return replace(status, latest=status.latest + 1, inputs=inputs, uid=str(uuid.uuid4()))
 
-    def _there(self, node: Node) -> bool:
-        host: Host | None = self._fleet.find(node.name)
-        return host is not None and host.ready
-
-
-def revisions_message(current: dict[str, int], latest: int) -> str:
-    """Message of the real operators, for example ``2 nodes are at revision 6; 1 nodes are at revision 7``."""
-    counts = Counter(current.values())
-    parts = [f"{counts[revision]} nodes are at revision {revision}" for revision in sorted(counts)]
-    if latest not in counts:
-        parts.append(f"0 nodes have achieved new revision {latest}")
-    return "; ".join(parts)
+    def _install(self, status: RolloutStatus, nodes: Sequence[NodeState]) -> RolloutStatus:
+        if self._installer is not None:
+            return status
+        if status.target is None:
+            chosen = choose_next_node(status, nodes)
+            return replace(status, target=(chosen.name, status.latest)) if chosen else status
+        name, revision = status.target
+        if revision != status.latest:
+            return replace(status, target=(name, status.latest))
+        state = next(state for state in nodes if state.name == name)
+        if (state.node, status.uid) not in self._installed:
+            # A revision that is older than the node has neither its name nor its certificates.
+            if name in status.inputs.get("nodes", [name]) and self._pods.start_installer(state.node):
+                all_nodes = tuple(other.node for other in nodes)
+                self._installer = _Installer(state.node, revision, status.uid, all_nodes, self._clock())
+            return status
+        if state.pod_revision == revision and state.pod_ready:
+            return replace(status, current={**status.current, name: revision}, target=None)
+        return status

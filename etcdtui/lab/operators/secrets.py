@@ -3,57 +3,104 @@
 from __future__ import annotations
 
 import base64
+import hashlib
+import json
+from collections.abc import Sequence
 
-from etcdtui.lab import paths as places
 from etcdtui.lab import tree
 from etcdtui.lab.hosts.certificates import Authority, Pair
-from etcdtui.lab.object_store import SECRETS, Store
-from etcdtui.lab.paths import Node, Plan
+from etcdtui.lab.object_store import SECRETS
+from etcdtui.lab.operators.environment import Clock, ObjectStore, apply_fields
+from etcdtui.lab.paths import KINDS, Node
+from etcdtui.lab.timing import Pace
+
+NAMESPACE = "openshift-etcd"
+ALL_CERTIFICATES = "etcd-all-certs"
 
 
 class Keyring:
-    """Secrets ``etcd-KIND-NODE``: created if missing, read by installers."""
+    """Secrets ``etcd-KIND-NODE``, and their copies in ``etcd-all-certs``, which is what hosts get."""
 
-    def __init__(self, store: Store, authority: Authority) -> None:
-        self._store, self._authority = store, authority
+    def __init__(self, objects: ObjectStore, authority: Authority) -> None:
+        self._objects, self._authority = objects, authority
 
     @property
     def bundle(self) -> bytes:
         """CA certificates trusted by etcd, as PEM."""
         return self._authority.pem
 
-    def missing(self, plan: Plan) -> list[tuple[Node, str]]:
+    def list_missing(self, nodes: Sequence[Node]) -> list[tuple[Node, str]]:
         """Nodes and kinds without a secret."""
-        known = set(self._store.names(SECRETS))
-        return [(n, kind) for n in plan.nodes for kind in places.KINDS if _name(kind, n) not in known]
+        known = set(self._objects.names(SECRETS))
+        return [(node, kind) for node in nodes for kind in KINDS if _name(kind, node) not in known]
 
-    def make(self, node: Node, kind: str) -> None:
-        """Create a secret of one kind for the node."""
+    def issue(self, node: Node, kind: str) -> None:
         pair = tree.issue(node, self._authority, kind)
         data = {"tls.crt": pair.certificate, "tls.key": pair.key}
-        self._store.create(
+        self._objects.create(
             SECRETS,
             {
-                "metadata": {"name": _name(kind, node), "namespace": "openshift-etcd"},
+                "metadata": {"name": _name(kind, node), "namespace": NAMESPACE},
                 "type": "kubernetes.io/tls",
                 "data": {key: base64.b64encode(value).decode() for key, value in data.items()},
             },
         )
 
-    def pairs(self, node: Node) -> dict[str, Pair]:
-        """Existing certificates of the node by kind."""
-        found = {}
-        for kind in places.KINDS:
-            secret = self._store.find(SECRETS, _name(kind, node))
-            if secret is not None:
-                data = {key: base64.b64decode(value) for key, value in secret["data"].items()}
-                found[kind] = Pair(data["tls.crt"], data["tls.key"])
-        return found
+    def collect(self, nodes: Sequence[Node]) -> None:
+        """Copy the secrets of these nodes into ``etcd-all-certs``, unless one is missing."""
+        data = {}
+        for name in (_name(kind, node) for node in nodes for kind in KINDS):
+            secret = self._objects.find(SECRETS, name)
+            if secret is None:
+                return
+            data |= {f"{name}.crt": secret["data"]["tls.crt"], f"{name}.key": secret["data"]["tls.key"]}
+        apply_fields(self._objects, SECRETS, ALL_CERTIFICATES, NAMESPACE, data=data)
 
-    def versions(self, plan: Plan) -> tuple[str, ...]:
-        """Changes whenever a secret of one of the nodes is replaced."""
-        secrets = (self._store.find(SECRETS, _name(k, n)) for n in plan.nodes for k in places.KINDS)
-        return tuple(secret["metadata"]["uid"] if secret else "" for secret in secrets)
+    def pairs(self, node: Node) -> dict[str, Pair]:
+        """The certificates that an installer writes on the node, by kind."""
+        data = self._read_collected()
+        return {
+            kind: Pair(*(base64.b64decode(data[f"{_name(kind, node)}.{part}"]) for part in ("crt", "key")))
+            for kind in KINDS
+            if f"{_name(kind, node)}.crt" in data
+        }
+
+    def describe_collected(self) -> tuple[list[str], str]:
+        """The names of the nodes in ``etcd-all-certs``, and a digest of it."""
+        data = self._read_collected()
+        peers = (key for key in data if key.startswith("etcd-peer-") and key.endswith(".crt"))
+        names = sorted(key.removeprefix("etcd-peer-").removesuffix(".crt") for key in peers)
+        return names, hashlib.sha256(json.dumps(data, sort_keys=True).encode()).hexdigest()
+
+    def _read_collected(self) -> dict[str, str]:
+        secret = self._objects.find(SECRETS, ALL_CERTIFICATES)
+        return dict(secret.get("data") or {}) if secret else {}
+
+
+class CertificateSigner:
+    """Issues missing certificates, but none during a rollout unless a node has come or gone."""
+
+    def __init__(self, keyring: Keyring, pace: Pace, clock: Clock) -> None:
+        self._keyring, self._pace, self._clock = keyring, pace, clock
+        self._due: float | None = None
+
+    def step(self, nodes: Sequence[Node], *, rollout_done: bool) -> None:
+        """Issue one secret at a time; ``etcd-all-certs`` follows the last, and causes a revision."""
+        collected_nodes, _ = self._keyring.describe_collected()
+        nodes_changed = collected_nodes != sorted(node.name for node in nodes)
+        if not nodes_changed and not rollout_done:
+            return
+        missing = self._keyring.list_missing(nodes)
+        if self._due is None:
+            if missing or nodes_changed:
+                self._due = self._clock() + self._pace.sign
+        elif self._clock() >= self._due:
+            if missing:
+                self._keyring.issue(*missing[0])
+                self._due = self._clock() + self._pace.sign
+            else:
+                self._keyring.collect(nodes)
+                self._due = None
 
 
 def _name(kind: str, node: Node) -> str:

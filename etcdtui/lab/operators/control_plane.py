@@ -1,0 +1,122 @@
+"""Runs the operators of etcd and the three other static pods in a lab."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+import time
+from collections.abc import Callable
+
+from etcdtui.lab import tree
+from etcdtui.lab.hosts import manifests
+from etcdtui.lab.hosts.fleet import Fleet
+from etcdtui.lab.members import Monitor, Readiness
+from etcdtui.lab.metadata import Document
+from etcdtui.lab.object_store import (
+    CONFIG_MAPS,
+    ETCDS,
+    NODES,
+    SECRETS,
+    ApiRefusal,
+    Checkpoint,
+    Store,
+    not_found,
+    operator_resource,
+)
+from etcdtui.lab.operators.etcd import EtcdOperator, describe_status, pretend_rollout
+from etcdtui.lab.operators.lab_pods import CompanionPods, EtcdPods
+from etcdtui.lab.operators.rollout import Rollout, RolloutStatus, read_status
+from etcdtui.lab.operators.secrets import Keyring
+from etcdtui.lab.paths import Plan
+from etcdtui.lab.timing import Pace
+
+STEP_INTERVAL_SECONDS = 0.25
+OTHERS = {
+    "kubeapiservers": "kube-apiserver-pod",
+    "kubecontrollermanagers": "kube-controller-manager-pod",
+    "kubeschedulers": "kube-scheduler-pod",
+}
+_KEPT_IN_ETCD = (ETCDS, CONFIG_MAPS, SECRETS, *map(operator_resource, OTHERS))
+
+
+class ControlPlaneOperators:
+    """They act while ``is_api_up``. ``progressing`` makes the API show a rollout that restarts nothing."""
+
+    def __init__(
+        self,
+        fleet: Fleet,
+        store: Store,
+        keyring: Keyring,
+        monitor: Monitor,
+        access: tree.ApiAccess,
+        pace: Pace,
+        is_api_up: Callable[[], bool],
+    ) -> None:
+        self._fleet, self._store, self._monitor, self._is_api_up = fleet, store, monitor, is_api_up
+        etcd_pods = EtcdPods(fleet, self.plan, keyring, Readiness(monitor), pace.notice)
+        self._etcd = EtcdOperator(store, monitor, etcd_pods, keyring, self.plan().era, pace)
+        self._pods = {plural: CompanionPods(fleet, self.plan, access, pod) for plural, pod in OTHERS.items()}
+        self._rollouts = {plural: Rollout(pods, pace, time.monotonic) for plural, pods in self._pods.items()}
+        self._checkpoints: dict[frozenset[str], Checkpoint] = {}
+        self._member_ids: frozenset[str] = frozenset()
+        self._had_outage = False
+        self.progressing = False
+
+    def plan(self) -> Plan:
+        """The lab with the nodes known to the API."""
+        return self._fleet.plan(self._store.names(NODES))
+
+    def adopt(self) -> None:
+        """Write the status of a new installation."""
+        self._etcd.adopt(manifests.REVISIONS["etcd-pod"])
+        for plural, pod in OTHERS.items():
+            revision = manifests.REVISIONS[pod]
+            current = {node.name: revision for node in self.plan().nodes}
+            self._write_status(plural, RolloutStatus(revision, current, None, {"reason": ""}))
+
+    def read_resource(self, plural: str) -> Document:
+        """An operator's resource as the API shows it. Raises ApiRefusal."""
+        resource = self._store.find(operator_resource(plural), "cluster")
+        if resource is None:
+            raise not_found(operator_resource(plural), "cluster")
+        return pretend_rollout(resource) if self.progressing and plural == "etcds" else resource
+
+    def read_rollout(self, plural: str) -> RolloutStatus:
+        return read_status(self.read_resource(plural))
+
+    def work(self, stopping: threading.Event) -> None:
+        while not stopping.wait(STEP_INTERVAL_SECONDS):
+            member_ids = frozenset(member.id for member in self._monitor.members())
+            self._follow_undo(member_ids)
+            self._etcd.step(api_is_up=self._is_api_up())
+            for plural in OTHERS:
+                # If an object or host disappears meanwhile, the next step handles it.
+                with contextlib.suppress(ApiRefusal, OSError):
+                    self._rollouts[plural].finish_installer()
+                    if member_ids and self._is_api_up():
+                        self._step_other(plural)
+
+    def _step_other(self, plural: str) -> None:
+        resource = self.read_resource(plural)
+        before = read_status(resource)
+        inputs = {"reason": resource["spec"].get("forceRedeploymentReason", "")}
+        after = self._rollouts[plural].step(before, self._pods[plural].read_nodes(), inputs)
+        if after != before:
+            self._write_status(plural, after)
+
+    def _write_status(self, plural: str, status: RolloutStatus) -> None:
+        def update(resource: Document) -> Document:
+            existing = resource.get("status", {}).get("conditions", [])
+            return {**resource, "status": describe_status(status, existing)}
+
+        self._store.change(operator_resource(plural), "cluster", update)
+
+    def _follow_undo(self, member_ids: frozenset[str]) -> None:
+        """The lab's objects are not in etcd. If earlier members return after an outage, their objects do."""
+        if not member_ids:
+            self._had_outage = True
+            return
+        if self._had_outage and member_ids != self._member_ids and member_ids in self._checkpoints:
+            self._store.rewind(self._checkpoints[member_ids])
+        self._member_ids, self._had_outage = member_ids, False
+        self._checkpoints[member_ids] = self._store.make_checkpoint(_KEPT_IN_ETCD)

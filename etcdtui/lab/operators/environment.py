@@ -1,0 +1,68 @@
+"""What a simulated operator sees and changes. The lab implements it, and so do tests with real Kubernetes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any, Protocol
+
+from etcdtui.lab.members import Member
+from etcdtui.lab.metadata import Document
+from etcdtui.lab.paths import Node
+
+Clock = Callable[[], float]  # monotonic seconds
+
+
+class ObjectStore(Protocol):
+    """Objects of the Kubernetes API. All that an operator must remember is kept there, so that a restore
+    takes it back in time. Raises ApiRefusal and OSError."""
+
+    def find(self, resource: str, name: str) -> Document | None: ...
+    def names(self, resource: str) -> tuple[str, ...]: ...
+    def create(self, resource: str, document: Document) -> Document: ...
+    def change(self, resource: str, name: str, how: Callable[[Document], Document]) -> Document: ...
+
+
+class EtcdClient(Protocol):
+    """The members of etcd, as in ``lab.members.Monitor``."""
+
+    def members(self) -> tuple[Member, ...]: ...
+    def well(self, member: Member) -> bool: ...
+    def post(self, name: str, path: str, body: dict[str, Any]) -> dict[str, Any]: ...
+
+
+@dataclass(frozen=True, slots=True)
+class NodeState:
+    """A control plane Node with the operator's static pod on it."""
+
+    node: Node
+    pod_revision: int | None  # None without a pod, 0 for a restore pod
+    pod_ready: bool
+    awaits_member: bool = False  # etcd's container runs, and waits for its entry in the member list
+    not_ready_since: str = ""  # empty while the Node is Ready
+    waiting_containers: tuple[tuple[str, str], ...] = ()  # names with reasons, such as CrashLoopBackOff
+
+    @property
+    def name(self) -> str:
+        return self.node.name
+
+
+class StaticPods(Protocol):
+    """One kind of static pod on all control plane nodes."""
+
+    def read_nodes(self) -> tuple[NodeState, ...]:
+        """One for each Node object, in a constant order."""
+
+    def start_installer(self, node: Node) -> bool:
+        """Start the installer's container; False if that host starts no pods now."""
+
+    def finish_installer(self, node: Node, revision: int, all_nodes: Sequence[Node]) -> None:
+        """Write the revision's files and manifest, whatever is there, and end the installer's container."""
+
+
+def apply_fields(objects: ObjectStore, resource: str, name: str, namespace: str, **fields: Any) -> None:
+    """Create an object with these top-level fields, or set them in the existing one."""
+    if objects.find(resource, name) is None:
+        objects.create(resource, {"metadata": {"name": name, "namespace": namespace}, **fields})
+    else:
+        objects.change(resource, name, lambda document: {**document, **fields})

@@ -1,0 +1,57 @@
+"""The operator's Lease. An outage of the API ends the operator, and its successor must wait for the Lease."""
+
+from __future__ import annotations
+
+import datetime
+
+from etcdtui.lab.object_store import LEASES
+from etcdtui.lab.operators.environment import Clock, ObjectStore, apply_fields
+from etcdtui.lab.timing import Pace
+
+NAMESPACE, NAME = "openshift-etcd-operator", "openshift-cluster-etcd-operator-lock"
+# Not scaled like the other delays: it must outlast an election of real etcd, as the real 107 s do.
+RENEW_DEADLINE_SECONDS = 3.0
+
+
+class LeaderElection:
+    """Decides whether the operator works. ``published`` False: its lock is no Lease, as before 4.10."""
+
+    def __init__(self, objects: ObjectStore, pace: Pace, clock: Clock, *, published: bool = True) -> None:
+        self._objects, self._pace, self._clock, self._published = objects, pace, clock, published
+        self._outage_started: float | None = None
+        self._lost = False
+        self._silent_until = 0.0
+        self._next_renewal = 0.0
+        self._transitions = 0
+
+    def note_outage(self) -> None:
+        """The API does not answer now."""
+        now = self._clock()
+        if self._outage_started is None:
+            self._outage_started = now
+        elif now - self._outage_started >= RENEW_DEADLINE_SECONDS:
+            self._lost = True
+
+    def renew(self) -> bool:
+        """Whether the operator leads, now that the API answers. Raises ApiRefusal and OSError."""
+        now = self._clock()
+        if self._lost:
+            self._lost, self._outage_started = False, None
+            self._silent_until = now + self._pace.takeover
+            self._transitions += 1
+        if now < self._silent_until:
+            return False
+        if now >= self._next_renewal:
+            if self._published:
+                apply_fields(self._objects, LEASES, NAME, NAMESPACE, spec=self._describe_lease())
+            self._next_renewal = now + self._pace.renew
+        self._outage_started = None
+        return True
+
+    def _describe_lease(self) -> dict[str, object]:
+        return {
+            "holderIdentity": f"etcd-operator-{self._transitions}",
+            "leaseDurationSeconds": 137,
+            "leaseTransitions": self._transitions,
+            "renewTime": datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ"),
+        }
