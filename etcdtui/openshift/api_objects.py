@@ -28,7 +28,9 @@ from etcdtui.model.cluster.platform import (
     PodFacts,
     PoolFacts,
 )
+from etcdtui.model.cluster.restore_pod import recognize_restore_pod
 from etcdtui.openshift import machines
+from etcdtui.openshift import operator_activity as activity
 from etcdtui.openshift import quorum_guard as guard
 from etcdtui.openshift.json_values import count_at, dict_at, dicts_at, moment, text_at
 from etcdtui.text import clean
@@ -88,32 +90,55 @@ def collect(get_list: GetList, get: Get) -> ApiFacts:
     version, cluster_id, updating, installed = cluster_version or ("", "", False, None)
     operators = part("The cluster operators", lambda: parse_operators(get_list(OPERATORS))) or ()
     pools = part("The machine config pools", lambda: parse_pools(_known(get_list, POOLS)))
-    leaving = (
-        part(
-            "The machines",
-            lambda: machines.leaving(_known(get_list, machines.MACHINES, machines.OF_CONTROL_PLANE)),
-        )
-        or ()
+    machine_objects = (
+        part("The machines", lambda: list(_known(get_list, machines.MACHINES, machines.OF_CONTROL_PLANE)))
+        or []
     )
     if len(failures) == parts:
         raise failures[0]
+    latest = count_at(etcd, "status", "latestAvailableRevision")
+    behind, installing = _parse_node_statuses(etcd, latest)
+    endpoints = _get_optional(get, activity.endpoints_path(latest)) if latest else {}
     return ApiFacts(
         version=version,
         cluster_id=cluster_id,
         updating=updating,
         installed=installed,
         conditions=conditions,
-        nodes=tuple(replace(n, deleting=n.deleting or n.name in leaving) for n in nodes),
+        nodes=_add_machines(nodes, machine_objects),
         other_nodes=other_nodes,
         pods=pods,
         operators=operators,
         pools=pools,
         word=operator_word(conditions),
         guard_off=guard.is_off(etcd),
+        nodes_behind=behind,
+        installing=installing,
+        revision_voters=activity.parse_voters(endpoints),
+        lease_renewed=activity.parse_renewal(_get_optional(get, activity.LEASE)) if latest else None,
         replicas=parse_replicas(etcd),
-        topology=_topology(get),
+        topology=parse_topology(_get_optional(get, INFRASTRUCTURE)),
         missing=tuple(missing),
     )
+
+
+def _add_machines(nodes: Iterable[NodeFacts], machine_objects: Sequence[Any]) -> tuple[NodeFacts, ...]:
+    leaving = machines.leaving(machine_objects)
+    names = {
+        machine.node: machine.name for machine in map(machines.parse_machine, machine_objects) if machine
+    }
+    return tuple(
+        replace(node, deleting=node.deleting or node.name in leaving, machine=names.get(node.name, ""))
+        for node in nodes
+    )
+
+
+def _parse_node_statuses(etcd: Any, latest: int) -> tuple[tuple[str, ...], str]:
+    """The nodes that are not at the latest revision, and the one of them that is being updated."""
+    statuses = dicts_at(etcd, "status", "nodeStatuses")
+    behind = [status for status in statuses if count_at(status, "currentRevision") != latest]
+    installing = next((status for status in behind if count_at(status, "targetRevision")), {})
+    return tuple(text_at(status, "nodeName") for status in behind), text_at(installing, "nodeName")
 
 
 def _known(get_list: GetList, path: str, query: Sequence[tuple[str, str]] = ()) -> Iterable[Any]:
@@ -224,12 +249,12 @@ def parse_topology(infrastructure: Any) -> str:
     return text_at(_status(infrastructure), "controlPlaneTopology")
 
 
-def _topology(get: Get) -> str:
-    """Empty on plain Kubernetes, and without permission to read it."""
+def _get_optional(get: Get, path: str) -> Mapping[str, Any]:
+    """Empty on a platform without this object, and without permission to read it."""
     try:
-        return parse_topology(get(INFRASTRUCTURE))
+        return dict_at(get(path))
     except EtcdTuiError:
-        return ""
+        return {}
 
 
 def parse_operators(items: Iterable[Any]) -> tuple[OperatorFacts, ...]:
@@ -338,7 +363,13 @@ def _pod(pod: Mapping[str, Any], name: str) -> PodFacts:
         phase=text_at(status, "phase") or "Unknown",
         restarts=sum(count_at(container, "restartCount") for container in statuses),
         waiting=waiting,
+        restore_pod=recognize_restore_pod(_join_commands(spec)),
     )
+
+
+def _join_commands(spec: Mapping[str, Any]) -> str:
+    containers = (*dicts_at(spec, "initContainers"), *dicts_at(spec, "containers"))
+    return " ".join(str(container.get(key, "")) for container in containers for key in ("command", "args"))
 
 
 def _items(value: Any) -> list[Mapping[str, Any]]:

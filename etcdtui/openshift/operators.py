@@ -83,10 +83,6 @@ class Rollout:
         told = not self.counted or set(self.counted) == {self.latest}
         return bool(self.settled) and bool(self.nodes) and told and not behind
 
-    def done_since(self, before: int) -> bool:
-        """Whether it is complete with a newer revision than ``before``, so that it was requested later."""
-        return self.done and self.latest > before
-
     @property
     def sentence(self) -> str:
         if not self.nodes:

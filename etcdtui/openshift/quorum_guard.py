@@ -8,9 +8,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from etcdtui.model.cluster.platform import GUARD_OVERRIDE
 from etcdtui.openshift.json_values import value_at
 
-GUARD = "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"
+GUARD = GUARD_OVERRIDE
 
 
 def off() -> dict[str, Any]:

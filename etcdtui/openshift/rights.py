@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from etcdtui.openshift import etcd_pod, machines, operators, ovn
+from etcdtui.openshift import etcd_pod, machines, operator_activity, operators, ovn
 
 REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 
@@ -62,6 +62,12 @@ def list_exec_rights(namespace: str) -> tuple[Right, ...]:
 
 _CONFIG, _CERTIFICATES = "config.openshift.io", "certificates.k8s.io"
 _NEW_CERTIFICATES = (*_redeploy("etcd"), *_expand("get delete", "secrets", namespace=etcd_pod.NAMESPACE))
+_OPERATOR_ACTIVITY = (
+    Right(
+        "get", "leases", "coordination.k8s.io", operator_activity.NAMESPACE, name=operator_activity.LEASE_NAME
+    ),
+    Right("get", "configmaps", namespace=etcd_pod.NAMESPACE),
+)
 _APPROVAL = (
     *_expand("get list", "certificatesigningrequests", _CERTIFICATES),
     Right("update", "certificatesigningrequests", _CERTIFICATES, subresource="approval"),
@@ -82,9 +88,10 @@ TO_LOOK: Mapping[str, tuple[Right, ...]] = {
     ),
 }
 TO_CHANGE: Mapping[str, tuple[Right, ...]] = {
-    "fix": _NEW_CERTIFICATES,
+    "fix": (*_NEW_CERTIFICATES, *_OPERATOR_ACTIVITY),
     "replace": (
         *_NEW_CERTIFICATES,
+        *_OPERATOR_ACTIVITY,
         *_on_machines("get create delete"),
         Right("list", "controlplanemachinesets", "machine.openshift.io", machines.NAMESPACE),
         *_expand("get delete", "nodes"),
@@ -93,6 +100,7 @@ TO_CHANGE: Mapping[str, tuple[Right, ...]] = {
     "restore": (
         *(right for operand in operators.OPERATORS for right in _redeploy(operand)),
         *_APPROVAL,
+        *_OPERATOR_ACTIVITY,
         Right("get", "networks", _CONFIG, name="cluster"),
         *_expand("list delete", "pods", namespace=ovn.NAMESPACE),
         Right("watch", "configmaps", namespace=etcd_pod.NAMESPACE),

@@ -97,7 +97,7 @@ def test_a_rollout_from_its_reason_to_its_end(watch: Watched) -> None:
     def through() -> bool:
         rollout = parse_rollout(api.get(path))
         sentences.append(rollout.sentence)
-        return rollout.done_since(before.latest)
+        return rollout.done and rollout.latest > before.latest
 
     watch.until(lambda seen: through())
     assert sentences[-1] == f"All 3 nodes are at revision {before.latest + 1}."

@@ -13,6 +13,12 @@ from etcdtui.model.advice.departures import departures
 from etcdtui.model.advice.member_return import AWAY, pod_ready, spare
 from etcdtui.model.advice.next_step import advise_member, describe_trouble
 from etcdtui.model.advice.reasons import Reason, Weight, no, ok, warn
+from etcdtui.model.advice.unsettled import (
+    advise_guard_on,
+    describe_restore_pod,
+    find_restore_pods,
+    is_revision_due,
+)
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.backup_inventory import foreign_to, last_proven
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState, in_words, judge
@@ -28,6 +34,7 @@ from etcdtui.refusals import Refusal
 from etcdtui.text import age, clean, counted, grouped, listed
 
 FRESH_PLACE = 900.0  # seconds for which the listing of a backup location off the cluster counts as current
+OPERATOR_SILENCE_SECONDS = 180.0  # its lease lasts 137 s
 REBOOTING = "machine-config"  # the operator that reboots hosts itself, one after another
 
 
@@ -266,12 +273,34 @@ def _platform(case: _Case) -> Iterator[Reason]:
         yield no(f"Rollouts and nodes cannot be checked: the API {how}.", Refusal.NO_API)
         return
     yield from departures(facts, case.row.member.name)
-    yield from _rollouts(facts)
+    yield from _rollouts(view, facts)
+    yield from _operator_state(view, facts)
     yield from _nodes(case, facts)
 
 
-def _rollouts(facts: ApiFacts) -> Iterator[Reason]:
-    rolling = [o.name for o in facts.operators if o.progressing]
+def _restore_pods(case: _Case) -> Iterator[Reason]:
+    for node, kind in find_restore_pods(case.view).items():
+        item = describe_restore_pod(node, kind)
+        yield no(f"{item.state}. {item.step}", Refusal.ROLLOUT_RUNNING)
+
+
+def _operator_state(view: ClusterView, facts: ApiFacts) -> Iterator[Reason]:
+    if facts.guard_off:
+        yield no(
+            "The quorum guard is off, so a rollout could stop a second member. "
+            f"{advise_guard_on(judge(view), view.read_only)}",
+            Refusal.QUORUM_AT_RISK,
+        )
+    silence = view.now - facts.lease_renewed if facts.lease_renewed is not None else 0.0
+    if silence > OPERATOR_SILENCE_SECONDS:  # only a warning: two clocks are compared
+        yield warn(
+            f"The etcd operator last renewed its lease {age(silence)} ago: its status may be outdated."
+        )
+
+
+def _rollouts(view: ClusterView, facts: ApiFacts) -> Iterator[Reason]:
+    # The ClusterOperator follows the etcd operator's own resource with a delay.
+    rolling = [o.name for o in facts.operators if o.progressing or (o.name == "etcd" and facts.nodes_behind)]
     barring = [name for name in rolling if name in OPERATORS or name == REBOOTING]
     missing = [name for name in OPERATORS if all(o.name != name for o in facts.operators)]
     if barring:
@@ -287,7 +316,9 @@ def _rollouts(facts: ApiFacts) -> Iterator[Reason]:
     rest = [clean(name, 60) for name in rolling if name not in barring]
     if rest:
         yield warn(f"Other operators are rolling out: {listed(rest[:4])}.")
-    if not barring and not missing:
+    if not barring and is_revision_due(view, facts.revision_voters):
+        yield no("A rollout of etcd is still to come: wait until it has finished.", Refusal.ROLLOUT_RUNNING)
+    elif not barring and not missing:
         yield ok("No rollout is running.")
 
 
@@ -410,6 +441,7 @@ _RULES: tuple[Callable[[_Case], Iterator[Reason]], ...] = (
     _the_others,
     _leadership,
     _alarms,
+    _restore_pods,
     _platform,
     _changes,
     _backup,

@@ -29,7 +29,8 @@ def list_disturbances(view: ClusterView, node: str = "") -> tuple[Acceptance, ..
         return ()
     busy = [one for one in facts.nodes if (one.update or one.deleting) and node in ("", one.name)]
     risks = tuple(map(_describe_node, busy))
-    if node or not any(one.name == "etcd" and one.progressing for one in facts.operators):
+    progressing = any(one.name == "etcd" and one.progressing for one in facts.operators)
+    if node or not (progressing or facts.nodes_behind):
         return risks
     sentence = "The etcd operator is rolling out a change, and may restart a member."
     return Acceptance(Refusal.ROLLOUT_RUNNING, "Accept a stuck rollout", sentence, "rollout is stuck"), *risks

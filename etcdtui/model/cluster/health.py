@@ -117,7 +117,7 @@ def _more_nodes(view: ClusterView, quorum: Quorum) -> int:
     """
     facts = view.api.value
     if facts is not None and facts.nodes:
-        count = len(facts.nodes)
+        count = max(len(facts.nodes), facts.replicas)  # a Node is deleted before its host is rebuilt
     else:
         count = 0 if quorum.tolerance else len(view.hosts)
     return count if count > quorum.voters else 0

@@ -10,7 +10,9 @@ from typing import Final, Literal
 from etcdtui.model.backups.host_files import FoundFile
 from etcdtui.model.backups.time_taken import ASTRAY, HostClock
 from etcdtui.model.cluster.lock import Lock
+from etcdtui.model.cluster.restore_pod import RestorePod
 
+GUARD_OVERRIDE: Final = "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"  # turns the quorum guard off
 FULL: Final = 0.98  # share of used disk space from which writes may fail
 
 
@@ -120,6 +122,7 @@ class HostFacts:
     changes: str = ""
     time_source: TimeSource | None = None  # None without chrony
     clock_error: float = 0.0  # seconds by which ``clock_offset`` may be wrong after a slow answer
+    restore_pod: RestorePod | None = None  # if etcd's manifest is one
 
     def shows_time(self, offset: float, error: float, limit: float = CLOCK_LIMIT) -> bool:
         """Whether its clock may agree with one that is ``offset`` seconds off, give or take ``error``."""
@@ -170,6 +173,7 @@ class NodeFacts:
     update: NodeUpdate = NodeUpdate.NONE
     deleting: bool = False
     disk_pressure: bool = False
+    machine: str = ""  # the name of its Machine, if it has one
 
 
 @dataclass(frozen=True, slots=True)
@@ -198,6 +202,7 @@ class PodFacts:
     phase: str
     restarts: int = 0
     waiting: str = ""  # reason of a waiting container, for example CrashLoopBackOff
+    restore_pod: RestorePod | None = None
 
 
 OPERATORS: Final = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
@@ -241,6 +246,10 @@ class ApiFacts:
     pools: tuple[PoolFacts, ...] | None = ()  # of the control plane; None if unreadable
     word: OperatorWord | None = None
     guard_off: bool = False  # the etcd operator rolls out changes even if the cluster tolerates no failure
+    nodes_behind: tuple[str, ...] = ()  # not yet at the etcd operator's latest revision
+    installing: str = ""  # the node that it is updating
+    revision_voters: frozenset[int] | None = None  # member IDs in that revision; None if unknown
+    lease_renewed: float | None = None  # of the etcd operator, in epoch seconds by its clock
     replicas: int = 0  # expected number of control plane nodes; 0 if unknown
     topology: str = ""  # of the control plane: HighlyAvailable, DualReplica, External, …; empty if unknown
     pending_csrs: int = 0  # kubelet certificate requests that wait for approval

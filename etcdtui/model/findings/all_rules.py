@@ -21,6 +21,7 @@ from etcdtui.model.findings import (
     platform,
     quorum,
     traffic,
+    unsettled,
 )
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Rule, Severity
@@ -35,6 +36,7 @@ RULES: tuple[Rule, ...] = (
     *performance.RULES,
     *traffic.RULES,
     *platform.RULES,
+    *unsettled.RULES,
     *hosts.RULES,
     *locks.RULES,
     *leftover_data.RULES,

@@ -20,6 +20,7 @@ class Code(StrEnum):
     STATE_UNKNOWN = "state-unknown", 0
     NO_TOLERANCE = "no-tolerance", 1
     MEMBERS_MISSING = "members-missing", 1
+    RESTORE_POD = "restore-pod", 1
     HEALTHY = "healthy", 9
     MEMBER_FAILED = "member-failed", 2
     ALARM_NOSPACE = "alarm-nospace", 2
@@ -50,6 +51,8 @@ class Code(StrEnum):
     API_UNAUTHENTICATED = "api-unauthenticated", 3
     OPERATOR_DEGRADED = "operator-degraded", 4
     OPERATOR_PROGRESSING = "operator-progressing", 5
+    ROLLOUT_DUE = "rollout-due", 5
+    ROLLOUT_STUCK = "rollout-stuck", 3
     QUORUM_GUARD_OFF = "quorum-guard-off", 4
     API_INCOMPLETE = "api-incomplete", 6
     OPERATOR_DISAGREES = "operator-disagrees", 4

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from etcdtui import text
 from etcdtui.model.advice.departures import leaving
+from etcdtui.model.advice.unsettled import advise_guard_on
 from etcdtui.model.cluster.health import ClusterHealth, Level
 from etcdtui.model.cluster.operator_status import difference_to_etcd
 from etcdtui.model.cluster.platform import OPERATORS, ApiFacts, OperatorWord
@@ -84,7 +85,7 @@ def operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             "The etcd quorum guard is off. A rollout can break quorum.",
             "unsupportedConfigOverrides of the etcd operator turn it off. Expected while a member is being "
             "replaced.",
-            f"Turn it on: {WriteKey.QUORUM_GUARD.shown(view.read_only)}",
+            advise_guard_on(health, view.read_only),
         )
     if facts.word and health.source == "etcd":
         yield from _operator_disagrees(view, health, facts.word)

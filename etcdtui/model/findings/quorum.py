@@ -6,7 +6,9 @@ from collections.abc import Iterator
 
 from etcdtui import text
 from etcdtui.model.advice.quorum_return import advise_recovery
+from etcdtui.model.advice.unsettled import GUARD_OFF_COMMAND, is_guard_blocking, write_node_deletion
 from etcdtui.model.cluster.health import ClusterHealth, Level, MemberState, advise_access
+from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.cluster.topology import keeper
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.alerts import Alert
@@ -99,17 +101,41 @@ def _next_member(view: ClusterView, health: ClusterHealth) -> tuple[str, tuple[s
     if (other := keeper(view)) and other.recovery:
         return other.recovery, ()
     facts = view.api.value
-    members = {row.member.name for row in health.members}
-    without = [node for node in (facts.nodes if facts is not None else ()) if node.name not in members]
-    down = text.listed([text.clean(node.name) for node in without if not node.ready])
+    if facts is None:
+        if _has_operator_files(view):
+            return "Make the API reachable: the etcd operator adds the members, and reports there.", ()
+        return "Add a member on the other nodes: etcdctl member add", ()
+    return _next_member_by_api(view, health, facts)
+
+
+def _has_operator_files(view: ClusterView) -> bool:
+    """OpenShift's etcd operator installs the backup script."""
+    return any(host.facts.value is not None and host.facts.value.backup_script for host in view.hosts)
+
+
+def _next_member_by_api(
+    view: ClusterView, health: ClusterHealth, facts: ApiFacts
+) -> tuple[str, tuple[str, ...]]:
+    members = {row.member.name for row in health.members if row.member.listed}
+    # Without a member list, any node may be the one that has a member.
+    without = [node for node in facts.nodes if members and node.name not in members]
     names = text.listed([text.clean(node.name) for node in without]) or "the other nodes"
     replaced = "Where another host has taken a node's place, delete that node."
     approve = WriteKey.REQUESTS.shown(view.read_only)
-    if down:
-        return f"Rebuild {down} with empty disks, then approve the CSRs: {approve}", (replaced,)
-    if facts is not None and facts.etcd_operator:
-        return f"Wait: the etcd operator adds {names}. Reboot no node.", (replaced,)
-    return f"Add a member on {names}: etcdctl member add", (replaced,)
+    if down := [node.name for node in without if not node.ready]:
+        dead = text.listed(list(map(text.clean, down)))
+        rebuild = f"Then rebuild {dead} with empty disks, and approve the CSRs ({approve})."
+        why = "The operator waits for a dead node, and a rebuilt host cannot use its old Node."
+        return f"Delete the dead node: {write_node_deletion(facts, down[0])}", (why, rebuild)
+    if not facts.etcd_operator:
+        return f"Add a member on {names}: etcdctl member add", (replaced,)
+    if is_guard_blocking(facts, health) and health.quorum.voters < len(facts.nodes):
+        why = f"The quorum guard keeps the etcd operator from adding {names}."
+        return f"Turn the quorum guard off until all vote: {GUARD_OFF_COMMAND}", (why,)
+    if health.quorum.voters >= len(facts.nodes):
+        missing = text.counted(health.nodes - len(facts.nodes), "missing node")
+        return f"Build the {missing} with empty disks, then approve the CSRs: {approve}", ()
+    return f"Wait: the etcd operator adds {names}. Reboot no node.", (replaced,)
 
 
 def _at_the_limit(health: ClusterHealth) -> bool:

@@ -13,6 +13,7 @@ from etcdtui.etcd.commands import ClientAccess
 from etcdtui.etcd.stderr_causes import explain, last_words
 from etcdtui.model.backups.host_files import FoundFile
 from etcdtui.model.cluster.platform import Certificate, DiskSpace, HostFacts, TimeSource
+from etcdtui.model.cluster.restore_pod import recognize_restore_pod
 from etcdtui.model.problems import Fault
 from etcdtui.openshift.host import host_clock
 from etcdtui.openshift.host.chrony import parse_tracking
@@ -151,6 +152,7 @@ def parse_look(stdout: bytes | str, asked: host_clock.Asked, host: str = "") -> 
         lock=parse_lock(first_line(sections, "lock")),
         writing_since=_writing_since(running),
         changes=_changes(sections),
+        restore_pod=recognize_restore_pod(first_line(sections, "restore-pod")),
     )
 
 

@@ -15,10 +15,13 @@ from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.openshift import operators, quorum_guard
 from etcdtui.openshift.api_objects import ETCD, NAMESPACE, VERSION, parse_version
+from etcdtui.openshift.operator_activity import LOG_COMMAND
 from etcdtui.openshift.releases import recognise
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.deferred import deferred
-from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Gate, Goal, LocalWork, Step, StepContext
+from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Gate, LocalWork, Step, StepContext
+from etcdtui.procedures.operator.goals import check_settled
+from etcdtui.procedures.operator.wait import USUAL_ROLLOUT_SECONDS, OperatorWait
 from etcdtui.procedures.repair import member_checks as checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.replace.operator_steps import (
@@ -33,9 +36,6 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.refusals import Refusal
 from etcdtui.text import counted, listed
 
-ROLLOUT = 3600.0  # seconds; every member is restarted, one after another
-USUAL = 900.0
-_LOG = "oc logs -n openshift-etcd-operator deploy/etcd-operator"
 _KINDS = {Port.CLIENT: ("serving", "serving-metrics"), Port.PEER: ("peer",)}
 
 
@@ -58,7 +58,7 @@ def decide(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> Repai
     if not secrets:
         raise NotAllowed(
             f"The secrets of {decided.name}'s certificates are gone, and new ones are not there yet.",
-            f"Wait a minute for the etcd operator, then read its log: {_LOG}",
+            f"Wait a minute for the etcd operator, then read its log: {LOG_COMMAND}",
             code=Refusal.NOTHING_TO_DO,
         )
     spec = etcd.get("spec")
@@ -154,24 +154,17 @@ def _unless_begun(world: StepContext, secrets: Mapping[str, str], before: Check)
 
 
 def _watch(decided: RepairDecision, before: int) -> Step:
-    def rolled_out(world: StepContext) -> CheckResult:
-        etcd: dict[str, Any] = world.objects().get(ETCD)
-        rollout = operators.parse_rollout(etcd)
-        if rollout.done and rollout.latest <= before:
+    def check_rolled_out(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
+        if operators.parse_rollout(resource).latest <= before:
             return CheckResult(False, "The operator has yet to make a new revision.")
-        return CheckResult(rollout.done_since(before), rollout.sentence)
+        return check_settled(context, resource, decided.secrets)
 
     return Step(
         key="rollout",
         title="Watch the rollout on every node",
         why="The operator puts the new certificates into a new revision, and restarts etcd with it on one "
         "node after another.",
-        verify=Goal(
-            rolled_out,
-            ROLLOUT,
-            usual_seconds=USUAL,
-            alternatives=f"If it stands still, read the operator's log: {_LOG}",
-        ),
-        estimate=USUAL,
+        verify=OperatorWait(check_rolled_out, steady=True).as_goal(),
+        estimate=USUAL_ROLLOUT_SECONDS,
         skippable=False,
     )

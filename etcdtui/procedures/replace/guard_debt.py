@@ -7,9 +7,10 @@ hide it. Only the API knows a guard that somebody else turned off.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
+from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.procedures.engine.debug_pods import opening
 from etcdtui.procedures.engine.procedure import Procedure
@@ -63,7 +64,17 @@ class GuardRequest:
 
     def plan(self, context: PlanContext) -> Procedure:
         made = plan(self.debt, procedure_id=context.new_id(KIND))
-        return opening(made, context.view)
+        return opening(replace(made, warning=_warn_of_missing_members(context.view)), context.view)
+
+
+def _warn_of_missing_members(view: ClusterView) -> str:
+    health = judge(view)
+    if not health.nodes:
+        return ""
+    return (
+        f"Only {health.quorum.voters} of {health.nodes} members vote. With the guard on, the etcd operator "
+        "may not add the others: turn it on after they have joined."
+    )
 
 
 def owed(runs: Iterable[RunRecord]) -> tuple[GuardReminder, ...]:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
+from functools import partial
 
 from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.etcd import stderr_causes as causes
@@ -27,6 +28,8 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
 )
 from etcdtui.procedures.member.compare_hashes import compare_hashes
+from etcdtui.procedures.operator.goals import check_settled
+from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.decision import Case, MachineReplacement, ReplaceDecision
 from etcdtui.procedures.replace.operator_steps import LAST, MEMBER
@@ -54,7 +57,7 @@ def scale_up(decided: ReplaceDecision) -> Step:
         phase=MEMBER,
         why="The etcd operator adds it, and rolls out to every host. Change nothing meanwhile.",
         action=LocalWork(checks.only_watched),
-        verify=Goal(new_voter(decided), SCALE_UP),
+        verify=Goal(OperatorWait(members=new_voter(decided)), SCALE_UP),
         changes=(),
         cancel="The operator continues.",
     )
@@ -123,16 +126,20 @@ def _manifest_back(decided: ReplaceDecision) -> str:
     return f" Its manifest is kept as {decided.manifest_aside}: put it back as {decided.manifest} with these."
 
 
-def health_steps(decided: ReplaceDecision) -> tuple[Step, ...]:
-    """Final health checks."""
+def health_steps(decided: ReplaceDecision, deleted_secrets: Collection[str] = ()) -> tuple[Step, ...]:
+    """Final health checks. The operator cannot finish a rollout while another member has failed."""
+    whole = Goal(_whole(decided), WHOLE)
+    if decided.platform.operator and not decided.ailing:
+        settled = partial(check_settled, deleted_secrets=deleted_secrets)
+        whole = OperatorWait(settled, members=_whole(decided), steady=True).as_goal()
     return (
         Step(
             key="whole",
             title="Verify cluster health",
-            why=f"All members healthy, all etcd pods ready, no alarm, failure tolerance {decided.tolerance}.",
+            why=f"All members healthy, no rollout to come, no alarm, failure tolerance {decided.tolerance}.",
             phase=LAST,
             action=LocalWork(checks.only_watched),
-            verify=Goal(_whole(decided), WHOLE),
+            verify=whole,
             changes=(),
         ),
         Step(
@@ -323,12 +330,7 @@ def _unready(decided: ReplaceDecision, view: ClusterView, names: list[str]) -> s
         for name, pod in pods.items()
         if not pod_ready(facts, name)
     ]
-    if short:
-        return f"etcd pods not ready: {listed(short)}."
-    rollout = facts.condition("NodeInstallerProgressing")
-    if rollout is not None and rollout.status == "True":
-        return f"Rollout running: {clean(rollout.message, 120)}."
-    return ""
+    return f"etcd pods not ready: {listed(short)}." if short else ""
 
 
 @deferred_work

@@ -8,8 +8,9 @@ from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.hints import ReadKey
 from etcdtui.model.write_keys import WriteKey
-from etcdtui.procedures.engine.procedure import NEXT_STEPS, LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.move_aside import stays_within
+from etcdtui.procedures.operator.goals import report_open_items
 from etcdtui.procedures.replace.decision import Case, ReplaceDecision
 from etcdtui.procedures.replace.operator_steps import LAST
 from etcdtui.procedures.replace.rejoin_steps import newcomers
@@ -27,14 +28,18 @@ def report_step(all_of_them: Sequence[ReplaceDecision]) -> Step:
             report.say(line)
         old = [f"{decided.name} ({decided.target.hex_id})" for decided in all_of_them]
         if all_of_them[0].only_removed:
-            return CheckResult(True, f"{old[0]} is removed. {_standing(world)}")
+            return CheckResult(
+                True, f"{old[0]} is removed. {_standing(world)}", report_open_items(world.view())
+            )
         new = [row.member for row in newcomers(all_of_them[0], world.view())]
         came = [f"{member.label} ({member.hex_id})" for member in new]
         verb = "is" if len(old) == 1 else "are"
         return CheckResult(
             True,
             f"{listed(old)} {verb} replaced by {listed(came) or 'nobody yet'}. {_standing(world)}",
-            {NEXT_STEPS: [f"Take a backup: {WriteKey.BACKUP}. Older ones have the old member list."]},
+            report_open_items(
+                world.view(), f"Take a backup: {WriteKey.BACKUP}. Older ones have the old member list."
+            ),
         )
 
     return Step(

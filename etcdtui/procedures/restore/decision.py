@@ -137,6 +137,11 @@ class RestoreTargets:
         return tuple(m for m in self.others if not m.reached)
 
     @property
+    def turns_guard_off(self) -> bool:
+        """One node has no guard. Older records of a restore of etcd alone wrongly lack ``guard``."""
+        return bool(self.others) if self.etcd_only else self.guard
+
+    @property
     def pods(self) -> tuple[str, ...]:
         """The static pods that are stopped, in the documented order."""
         return PODS[:1] if self.etcd_only else PODS

@@ -23,6 +23,7 @@ from etcdtui.procedures.restore.steps.report import report_steps
 from etcdtui.procedures.restore.steps.restart_ovn import ovn_steps
 from etcdtui.procedures.restore.steps.rollout import rollout_steps
 from etcdtui.procedures.restore.steps.run_script import copy_to_host_steps, run_steps
+from etcdtui.procedures.restore.steps.running_rollout import make_wait_step
 from etcdtui.procedures.restore.steps.safety_backup import fresh_steps
 from etcdtui.procedures.restore.steps.stop_hosts import off_steps, stop_steps
 
@@ -36,7 +37,7 @@ def restore_steps(procedure_id: str, decided: RestoreDecision) -> tuple[Step, ..
     phases = (
         in_phase(CHECK, check_step(decided, fit(decided)), *map(ask_to_accept, decided.accept)),
         in_phase(f"Copy the backup to {recovery}", *copy_to_host_steps(decided), *fresh_steps(decided)),
-        in_phase(STOP, *off_steps(decided), *stop),
+        in_phase(STOP, *off_steps(decided), make_wait_step(decided), *stop),
         in_phase(f"Restore etcd on {recovery}", *run_steps(decided)),
         in_phase(BRING_UP, *back, *ovn_steps(decided)),
         in_phase(REDEPLOY, *rollout),
@@ -50,7 +51,7 @@ def quorum_steps(decided: QuorumDecision) -> tuple[Step, ...]:
     fits = as_planned(decided, (0, 0), "quorum-restore.sh, certificates and room", restores_quorum)
     phases = (
         in_phase(CHECK, check_step(decided, fits), *map(ask_to_accept, decided.accept)),
-        in_phase(STOP, *off_steps(decided), *etcd_only.stop(decided)),
+        in_phase(STOP, *off_steps(decided), make_wait_step(decided), *etcd_only.stop(decided)),
         in_phase(f"Restore the quorum on {decided.recovery.host}", *run_quorum_steps(decided)),
         in_phase(BRING_UP, *etcd_only.answering(decided)),
         in_phase(REDEPLOY, *etcd_only.rollout(decided)),

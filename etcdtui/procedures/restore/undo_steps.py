@@ -9,17 +9,21 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from itertools import chain
+from typing import Any
 from urllib.parse import urlsplit
 
-from etcdtui.model.cluster.health import judge
+from etcdtui.model.advice.unsettled import describe_dead_target
+from etcdtui.model.cluster.health import Level, judge
 from etcdtui.model.cluster.hostnames import same_machine
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.model.members import Member
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.engine.deferred import precheck
-from etcdtui.procedures.engine.procedure import NEXT_STEPS, Gate, Goal, Step, StepContext
+from etcdtui.procedures.engine.procedure import Gate, Goal, Step, StepContext
 from etcdtui.procedures.engine.unfinished_jobs import UnfinishedJob, none_runs
+from etcdtui.procedures.operator.goals import check_settled, report_open_items
+from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.restore.decision import ANSWERS, Master, RestoreTargets
 from etcdtui.procedures.restore.host_state import pod_stopped, right_host, state_of
 from etcdtui.procedures.restore.phases import in_phase
@@ -27,13 +31,14 @@ from etcdtui.procedures.restore.script_output import SCRIPT_STEP
 from etcdtui.procedures.restore.step_order import steps_of
 from etcdtui.procedures.restore.steps.final_checks import to_restart
 from etcdtui.procedures.restore.steps.move_back import exists_whole, found_at, put_back, return_file
+from etcdtui.procedures.restore.steps.running_rollout import check_no_installer, make_wait_step
 from etcdtui.procedures.restore.steps.stop_hosts import begin, stop_host
 from etcdtui.procedures.states import GateKind
 from etcdtui.refusals import Refusal
 from etcdtui.text import age, clean, listed
 
 MAKES_ROOM = "The old data returns to its place."
-BACK_WITHIN = 600.0  # seconds for etcd to regain its quorum
+BACK_WITHIN = 900.0  # seconds for etcd to regain its quorum, and its operator its lease
 
 Places = Mapping[tuple[str, str], tuple[str, ...]]
 """Host and original path -> where the file may be, the most likely place first."""
@@ -66,14 +71,18 @@ def undo_steps(before: RestoreTargets, undo: Undo) -> tuple[Step, ...]:
     # The recovery host is stopped in the same way as the others.
     masters, places = stopped_hosts(before), _places(before, undo)
     now = replace(before, stamp=undo.stamp, others=masters, beside=undo.beside or ())
-    stop = [step for master in masters for step in stop_host(now, master, why=MAKES_ROOM)]
+    stop = [
+        step
+        for master in masters
+        for step in stop_host(now, master, check_no_installer(now, master), why=MAKES_ROOM)
+    ]
     back = [
         *_files_back(now, masters, places),
         *(_data_back(before, now, m, undo, places) for m in masters if m.host not in undo.bare),
     ]
     manifests = [_manifest_back(now, m, pod, undo, places) for m in masters for pod in before.pods]
     phases = (
-        in_phase(f"Stop {before.named}", _begin(before, undo, places), *stop),
+        in_phase(f"Stop {before.named}", make_wait_step(now), _begin(before, undo, places), *stop),
         in_phase("Move the old data back", *back),
         in_phase("Start etcd and the API", *manifests),
         in_phase("Check the old cluster", quorum_step(before, undo.bare, ran=undo.ran)),
@@ -247,6 +256,16 @@ def _manifest_back(now: RestoreTargets, master: Master, pod: str, undo: Undo, pl
     )
 
 
+def _check_operator_idle(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
+    """An old cluster with a failed member or node returns with it, and cannot settle."""
+    view = context.view()
+    facts = view.api.current(view.now, FRESH_API)
+    had_failed = judge(view).level is not Level.HEALTHY or (facts and describe_dead_target(facts))
+    if had_failed:
+        return CheckResult(True, "The etcd operator works again.")
+    return check_settled(context, resource)
+
+
 def quorum_step(before: RestoreTargets, bare: tuple[str, ...] = (), *, ran: bool = False) -> Step:
     """Wait for the old cluster: for its quorum only if it had one, which the restore then asked to accept.
 
@@ -255,17 +274,21 @@ def quorum_step(before: RestoreTargets, bare: tuple[str, ...] = (), *, ran: bool
     had = any(ack.key == ANSWERS for ack in before.accept)
     masters = [m for m in stopped_hosts(before) if m.host not in bare]
     names = listed([m.host for m in masters])
+    # Where the old cluster had no quorum, its API may be broken in other ways too.
+    has_operator, wait = before.api and had, OperatorWait(_check_operator_idle, steady=True)
 
     def back(world: StepContext, sentence: str, *first: str) -> CheckResult:
         if not ran:
-            return CheckResult(True, sentence)
+            return CheckResult(True, sentence, report_open_items(world.view()))
         clients = (f"Restart {name}: {how}" for name, how in to_restart(before, world).items())
         stale = "Clients may still hold the state of the restored cluster: restart them."
-        return CheckResult(True, f"{sentence} {stale}", {NEXT_STEPS: [*first, *clients]})
+        return CheckResult(True, f"{sentence} {stale}", report_open_items(world.view(), *first, *clients))
 
     def check(world: StepContext) -> CheckResult:
         health = judge(world.view())
         if health.quorum.present:
+            if has_operator and not (operator := wait(world)).allowed:
+                return CheckResult(False, f"{health.sentence} {operator.reason}")
             return back(world, f"{health.sentence} {before.cluster} is as it was before the restore.")
         if had:
             return CheckResult(False, f"No quorum yet. {health.sentence}")
@@ -290,9 +313,9 @@ def quorum_step(before: RestoreTargets, bare: tuple[str, ...] = (), *, ran: bool
         verify=Goal(
             check,
             BACK_WITHIN,
-            usual_seconds=60.0,
+            usual_seconds=360.0,
             alternatives="Keep waiting, or find the etcd that does not start: "
             "sudo crictl ps -a on each host.",
         ),
-        estimate=60.0,
+        estimate=360.0 if has_operator else 60.0,
     )

@@ -34,6 +34,8 @@ for file in "$manifests"/*; do
   case $file in *"$nl"*) continue;; esac
   [ -f "$file" ] && printf 'manifest %s\n' "${file##*/}"
 done
+grep -o -e 'snapshot restore' -e --force-new-cluster "$manifests/etcd-pod.yaml" 2>/dev/null | head -n 1 |
+  told restore-pod
 if stat -c %s / >/dev/null 2>&1; then gnu=y; else gnu=; fi
 list() {
   [ $# -gt 0 ] || return 0

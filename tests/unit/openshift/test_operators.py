@@ -77,7 +77,7 @@ def test_the_operators_words_in_numbers(message: str, counted: dict[int, int]) -
 def test_a_finished_rollout() -> None:
     nodes = (("m1", 7, 0), ("m2", 7, 7), ("m3", 7, 0))
     rollout = parse_rollout(etcd("3 nodes are at revision 7", *nodes, done=True))
-    assert rollout.done and rollout.done_since(6) and not rollout.done_since(7)
+    assert rollout.done and rollout.latest == 7
     assert rollout.sentence == "All 3 nodes are at revision 7."
 
 

@@ -6,17 +6,18 @@ For earlier releases see stop_hosts, bring_up_api and rollout.
 from __future__ import annotations
 
 import posixpath
-import shlex
+from collections.abc import Mapping
+from functools import partial
+from typing import Any
 
-from etcdtui.model.cluster.platform import Condition, OperatorFacts
+from etcdtui.model.advice.unsettled import find_restore_pods
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift import oc_command as oc
 from etcdtui.openshift import operators
-from etcdtui.openshift import quorum_guard as guard
-from etcdtui.openshift.api_objects import ETCD, OPERATORS, parse_conditions, parse_operators
+from etcdtui.openshift.api_objects import ETCD, OPERATORS, parse_operators
+from etcdtui.openshift.operator_activity import LOG_COMMAND
 from etcdtui.openshift.releases import DISABLE
 from etcdtui.procedures.engine.deferred import deferred_work
-from etcdtui.procedures.engine.patience import patiently
 from etcdtui.procedures.engine.procedure import (
     Gate,
     Goal,
@@ -26,25 +27,28 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
+from etcdtui.procedures.operator.goals import check_settled
+from etcdtui.procedures.operator.wait import ROLLOUT_TIMEOUT, OperatorWait
+from etcdtui.procedures.replace.checks import only_watched
 from etcdtui.procedures.restore.decision import Master, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.host_state import pod_stopped, right_host
 from etcdtui.procedures.restore.script_progress import watch
-from etcdtui.procedures.restore.steps.bring_up_api import API_WITHIN, api_step, etcd_step
+from etcdtui.procedures.restore.steps.bring_up_api import api_step, etcd_step
 from etcdtui.procedures.restore.steps.check_keys import keys_step
 from etcdtui.procedures.restore.steps.moved_files import disabled_or, manifest_moved
 from etcdtui.procedures.restore.steps.nodes_ready import node_steps
 from etcdtui.procedures.restore.steps.rollout import (
     CONTINUES,
-    PAUSE,
-    ROLLOUT,
-    STEADY,
+    ask_about_manual_task,
     ask_for,
-    asked,
-    expected_of,
+    check_installed,
     joined,
     lacking,
+    make_manual_task,
     members_step,
     redeployed,
+    without_guard,
+    write_redeployment,
 )
 from etcdtui.procedures.restore.steps.stop_hosts import (
     ESTIMATE,
@@ -56,11 +60,11 @@ from etcdtui.procedures.restore.steps.stop_hosts import (
     usual,
 )
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import clean, listed
+from etcdtui.text import age, clean, listed
 
 STOPPED_WITHIN = 120.0  # seconds
-GRACE = 300.0  # seconds without progress after which a rollout is requested
-STABLE = 60.0  # seconds for which every operator must be stable
+ROLLOUT_STALL_SECONDS = 300.0  # without a revision, after which one is requested
+POLL_INTERVAL_SECONDS = 2.0
 
 
 # -- the other hosts
@@ -122,15 +126,18 @@ def rollout(decided: RestoreTargets) -> tuple[Step, ...]:
     if not decided.api:
         return (_by_hand(decided),)
     off = listed([m.host for m in decided.off])
+    # With a host off, the rollout ends only after the Node is deleted.
+    installed = None if decided.off else partial(check_installed, decided)
     etcd = Step(
         key="redeploy etcd",
         title="Wait for the etcd redeployment",
-        why="The operator begins it by itself; after 5 minutes without progress it is asked to."
+        why="The operator begins it by itself; if it works for 5 minutes without, it is asked to."
         + (f" {off}: not waited for." if off else ""),
         action=LocalWork(
-            _by_itself(decided),
+            _wait_for_revision(decided),
             argv=oc.command("patch", ETCD, operators.redeployment(f"recovery-{decided.stamp}-from-REVISION")),
         ),
+        verify=OperatorWait(installed, members=joined(decided)).as_goal(),
         cancel=CONTINUES,
         estimate=300.0,
         changes=(redeployed("etcd"),),
@@ -138,94 +145,76 @@ def rollout(decided: RestoreTargets) -> tuple[Step, ...]:
     stable = Step(
         key="stable",
         title="Wait until all operators are stable",
-        why=f"Available, not progressing and not degraded for {STABLE:.0f} s; usually within 15 min.",
-        action=LocalWork(_settled(decided), argv=("oc", "adm", "wait-for-stable-cluster")),
+        why="The rollout for the new members has ended, and no operator is progressing or degraded; usually "
+        "within 15 min.",
+        action=LocalWork(only_watched, argv=("oc", "adm", "wait-for-stable-cluster")),
+        verify=OperatorWait(partial(_check_stable, decided), steady=True).as_goal(),
         cancel=CONTINUES,
         estimate=600.0,
         changes=(),
     )
-    return (etcd, members_step(decided), stable)
+    return (*without_guard(decided, etcd, members_step(decided)), stable)
 
 
 @deferred_work
-def _by_itself(world: StepContext, report: Reporter, decided: RestoreTargets) -> CheckResult:
-    seen, steady, end = "", 0, world.now() + ROLLOUT
-    moved = world.now()
-    while True:
-        resource = patiently(report, lambda: world.objects().get(ETCD))
-        rollout = operators.parse_rollout(resource)
-        here = [n for n in rollout.nodes if n.name in expected_of(decided)]
-        voters = joined(decided)(world)
-        there = len(here) == len(expected_of(decided)) and all(n.current == rollout.latest for n in here)
-        steady = steady + 1 if voters.allowed and there else 0
-        if steady >= STEADY:
-            return CheckResult(True, f"{rollout.sentence} {voters.reason}")
-        sentence = f"{rollout.sentence} {voters.reason}"
-        if sentence != seen:
-            seen, moved = sentence, world.now()
-            report.say(sentence)
-        if world.now() - moved > GRACE:
-            if asked(decided, resource):
-                return CheckResult(False, _stuck(sentence, rollout.latest, resource))
-            report.say(f"No progress for {GRACE / 60:.0f} minutes: the operator is asked to redeploy etcd.")
-            ask_for(decided, world, report, ETCD)
-            moved = world.now()
-        if world.now() > end:
-            return CheckResult(False, f"The redeployment is not done after an hour. {seen}")
-        if report.cancelled.wait(PAUSE):
-            return CheckResult(False, f"Stopped watching. {seen}")
+def _wait_for_revision(context: StepContext, report: Reporter, decision: RestoreTargets) -> CheckResult:
+    """Only the time in which the operator works counts against it."""
+    wait = OperatorWait(partial(_check_revision_made, decision))
+    started = stalled_since = context.now()
+    shown, requested = "", False
+    while not (result := wait(context)).allowed:
+        if result.reason != shown:
+            shown = result.reason
+            report.say(shown)
+        now = context.now()
+        if not wait.is_operator_working:
+            stalled_since = now
+        elif now - stalled_since > ROLLOUT_STALL_SECONDS:
+            if requested:
+                return CheckResult(False, f"The operator was asked to redeploy etcd, and did not. {shown}")
+            report.say(f"No revision for {age(ROLLOUT_STALL_SECONDS)}: asking the operator to redeploy etcd.")
+            ask_for(decision, context, report, ETCD)
+            stalled_since, requested = now, True
+        if now - started > ROLLOUT_TIMEOUT:
+            return CheckResult(False, f"{shown} Read the operator's log: {LOG_COMMAND}")
+        if report.cancelled.wait(POLL_INTERVAL_SECONDS):
+            return CheckResult(False, f"Stopped watching. {shown}")
+    return result
 
 
-def _stuck(sentence: str, latest: int, resource: dict[str, object]) -> str:
-    """The operator ignores a requested rollout: mention the quorum guard if its conditions do."""
-    bad = [c for c in parse_conditions(resource) if c.type.endswith("Degraded") and c.status == "True"]
-    held = next((c for c in bad if "not fault tolerant" in c.message), None)
-    words = f"The operator was asked to redeploy etcd, and stays at revision {latest}. {sentence}"
-    if held is None:
-        return " ".join((words, *map(_condition_text, bad[:3])))
-    command = shlex.join(oc.command("patch", ETCD, guard.off()))
-    return (
-        f"{words} The quorum guard blocks it: {_condition_text(held)} Turn it off ({command}), try this step "
-        "again, and turn it on at the end."
-    )
+def _check_revision_made(
+    decision: RestoreTargets, context: StepContext, resource: Mapping[str, Any]
+) -> CheckResult:
+    """A rollout is running, or one has already brought the members back."""
+    rollout = operators.parse_rollout(resource)
+    if any(node.current != rollout.latest for node in rollout.nodes):
+        return CheckResult(True, rollout.sentence)
+    if joined(decision)(context).allowed and not find_restore_pods(context.view()):
+        return CheckResult(True, rollout.sentence)
+    return CheckResult(False, "The operator has yet to make a revision for the restored cluster.")
 
 
-def _condition_text(condition: Condition) -> str:
-    return f"{clean(condition.type, 80)}: {clean(condition.message, 300)}."
-
-
-@deferred_work
-def _settled(world: StepContext, report: Reporter, decided: RestoreTargets) -> CheckResult:
-    seen, since, end = "", None, world.now() + max(ROLLOUT, API_WITHIN)
-    while True:
-        items = patiently(report, lambda: world.objects().get_list(OPERATORS))
-        unsettled = [u for o in parse_operators(items) if (u := _unsettled(decided, o))]
-        settled = f"All operators are stable; they must stay so for {STABLE:.0f} s."
-        sentence = " ".join(unsettled[:4]) or settled
-        if sentence != seen:
-            seen = sentence
-            report.say(clean(sentence, 600))
-        now = world.now()
-        since = None if unsettled else since or now
-        if since is not None and now - since >= STABLE:
-            return CheckResult(True, f"All operators have been stable for {STABLE:.0f} s.")
-        if now > end:
-            return CheckResult(False, f"Not all operators are stable after an hour. {clean(seen, 600)}")
-        if report.cancelled.wait(PAUSE):
-            return CheckResult(False, f"Stopped watching. {clean(seen, 600)}")
-
-
-def _unsettled(decided: RestoreTargets, operator: OperatorFacts) -> str:
-    lacks = lacking(decided, operator)
-    return f"{clean(operator.name)} {lacks}: {clean(operator.message, 160)}." if lacks else ""
+def _check_stable(decision: RestoreTargets, context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
+    if not decision.off and not (settled := check_settled(context, resource)).allowed:
+        return settled
+    unstable = [
+        f"{clean(operator.name)} {lacks}: {clean(operator.message, 160)}."
+        for operator in parse_operators(context.objects().get_list(OPERATORS))
+        if (lacks := lacking(decision, operator))
+    ]
+    if unstable:
+        return CheckResult(False, clean(" ".join(unstable[:4]), 600))
+    return CheckResult(True, f"All operators are {'available' if decision.off else 'stable'}.")
 
 
 def _by_hand(decided: RestoreTargets) -> Step:
-    body = operators.redeployment(f"recovery-{decided.stamp}")
+    waits = () if decided.off else ("oc adm wait-for-stable-cluster",)
+    question = "Are all operators stable, all etcd members healthy, and is the quorum guard on?"
     return Step(
         key="by hand",
         title="Wait until the cluster is stable",
-        why="No kubeconfig is configured. Run oc adm wait-for-stable-cluster. If etcd is not redeployed by "
-        f"itself: {shlex.join(oc.command('patch', ETCD, body))}",
-        gate=Gate(GateKind.CONFIRM, prompt="Are all operators stable, and all etcd members healthy?"),
+        why="No kubeconfig is configured. Run these one after another. If etcd is not redeployed by itself: "
+        f"{write_redeployment(decided, ETCD)}",
+        action=make_manual_task(decided, *waits),
+        gate=Gate(GateKind.CONFIRM, prompt=ask_about_manual_task(decided, question)),
     )

@@ -4,11 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import Any
 
 from etcdtui.etcd import etcdctl_output as answers
 from etcdtui.etcd import json_shapes as shapes
 from etcdtui.etcd.commands import ClientAccess, alarm_list_json, etcdctl
 from etcdtui.model.advice.member_return import pod_ready
+from etcdtui.model.advice.unsettled import (
+    describe_restore_pod,
+    find_restore_pods,
+    list_open_items,
+    write_node_deletion,
+)
 from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.key_hashes import Sameness
 from etcdtui.model.cluster.platform import OPERATORS
@@ -18,6 +25,7 @@ from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
     NEXT_STEPS,
+    Check,
     Gate,
     Goal,
     LocalWork,
@@ -28,6 +36,8 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.member.compare_hashes import compare_hashes
 from etcdtui.procedures.move_aside import stays_within
+from etcdtui.procedures.operator.goals import check_settled, report_open_items
+from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.steps.check_etcd import ASK, access_of, why_not
 from etcdtui.procedures.restore.steps.nodes_ready import late_requests
@@ -52,7 +62,7 @@ def end_steps(decided: RestoreTargets, *, last: bool = False) -> tuple[Step, ...
             title="Verify cluster health",
             why="All members with the same keys, no alarm, all their pods ready, no operator progressing.",
             verify=Goal(
-                _last_looks(decided),
+                _check_whole(decided),
                 WHOLE_WITHIN,
                 usual_seconds=180.0,
                 alternatives="Keep waiting, or skip this with a reason.",
@@ -98,6 +108,19 @@ class _Asking:
 
 
 # -- cluster health
+
+
+def _check_whole(decision: RestoreTargets) -> Check:
+    """A restore of etcd alone has a step of its own for the operator. With a host off, none can settle."""
+    if decision.etcd_only or decision.off or not decision.api:
+        return _last_looks(decision)
+    wait = OperatorWait(check_settled, steady=True)
+
+    def check(context: StepContext) -> CheckResult:
+        settled = wait(context)
+        return _last_looks(decision)(context) if settled.allowed else settled
+
+    return check
 
 
 @deferred
@@ -211,7 +234,7 @@ def _revision(world: StepContext, decided: RestoreTargets, *, last: bool) -> Che
     if last:  # no step follows: the result comes first
         health = judge(world.view()).sentence
         goes_on = f"{decided.cluster} continues with the data of {decided.recovery.host}. {health}"
-        return CheckResult(True, goes_on, {NEXT_STEPS: next_steps(decided)})
+        return CheckResult(True, goes_on, report_remaining(decided, world.view()))
     return CheckResult(True, f"{past.sentence}: {past.because}.")
 
 
@@ -237,29 +260,41 @@ def missing(decided: RestoreTargets) -> str:
     return f"{counted(count, 'control plane node')} {'is' if count == 1 else 'are'} missing" if count else ""
 
 
-def next_steps(decided: RestoreTargets) -> list[str]:
-    """Instructions for the end of the run. Clients with stale watches were dealt with before."""
-    off = listed([master.host for master in decided.off])
-    them = "it" if len(decided.off) == 1 else "them"
-    rebuild = (
-        f"Rebuild {off} with empty disks. Keep {them} off until then.",
+def report_remaining(decision: RestoreTargets, view: ClusterView, *advice: str) -> dict[str, Any]:
+    """Facts for the last step. Clients with stale watches were dealt with before."""
+    kept = [f"{clean(decision.safety_copy)} on {decision.recovery.host}"]
+    kept += [f"{decision.data_aside(master)} on {master.host}" for master in decision.reached]
+    later = (*advice, f"After some healthy days, delete the old data: {listed(kept)}")
+    if decision.off:
+        return {NEXT_STEPS: [*_list_rebuild_steps(decision, view), *later]}
+    return report_open_items(view, *later)
+
+
+def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str]:
+    """From a restore with hosts off to a settled cluster."""
+    off = listed([master.host for master in decision.off])
+    them = "it" if len(decision.off) == 1 else "them"
+    steps = [describe_restore_pod(node, kind).step for node, kind in find_restore_pods(view).items()]
+    facts = view.api.value
+    for master in decision.off:
+        if facts is None or facts.node(master.node) is not None:
+            command = write_node_deletion(facts, master.node)
+            steps.append(f"Delete {master.host}, or the operator waits for it: {command}")
+    steps += [
+        f"Rebuild {off} with empty disks, one at a time. Keep {them} off until then.",
         f"Approve the certificate requests: {WriteKey.REQUESTS}, twice for each node",
-        f"Take a backup: {WriteKey.BACKUP}",
-    )
-    kept = [f"{clean(decided.safety_copy)} on {decided.recovery.host}"]
-    kept += [f"{decided.data_aside(master)} on {master.host}" for master in decided.reached]
-    return [*(rebuild if off else ()), f"After some healthy days, delete the old data: {listed(kept)}"]
+    ]
+    if decision.turns_guard_off:
+        steps.append(f"When all members vote, turn the quorum guard on: {WriteKey.QUORUM_GUARD}")
+    return [*steps, f"Take a backup: {WriteKey.BACKUP}"]
 
 
 def what_is_left(decided: RestoreTargets, world: StepContext) -> list[str]:
     """Remaining tasks for the user."""
-    said = []
-    past = past_of(decided, world)
-    if decided.off:
-        said.append(
-            f"Keep {listed([m.host for m in decided.off])} off until rebuilt with empty disks; then approve "
-            f"the certificate requests ({WriteKey.REQUESTS}), and take a backup.",
-        )
+    view, past = world.view(), past_of(decided, world)
+    said = (
+        _list_rebuild_steps(decided, view) if decided.off else [item.step for item in list_open_items(view)]
+    )
     if past.behind:
         left = "; ".join(f"{name} ({how})" for name, how in to_restart(decided, world).items())
         said.append(f"{past.sentence}: {past.because}. Restart clients with stale watches: {left}.")

@@ -15,15 +15,16 @@ from etcdtui.procedures.backup.choose_host import RESERVE
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.deferred import deferred_work
-from etcdtui.procedures.engine.procedure import NEXT_STEPS, LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.journal import report_files
 from etcdtui.procedures.replace import backup_steps
 from etcdtui.procedures.restore.decision import RestoreDecision
-from etcdtui.procedures.restore.steps.final_checks import next_steps, what_is_left
+from etcdtui.procedures.restore.steps.final_checks import report_remaining, what_is_left
 from etcdtui.procedures.restore.steps.run_script import READ_RATE, UPLOAD_RATE
 from etcdtui.procedures.restore.steps.stale_watches import lost_by_now, past_of
 from etcdtui.text import clean, grouped, listed
 
+REFRESH_TIMEOUT = 20.0  # seconds; after a resume the view may still be empty
 OWNERS = (
     "Databases and queues whose operators keep state in the API: does what they believe fit their volumes?",
     "Volumes and claims made or deleted since the backup: is storage left behind or missing?",
@@ -89,7 +90,7 @@ def _report(decided: RestoreDecision) -> Step:
 
 @deferred_work
 def _told(world: StepContext, report: Reporter, decided: RestoreDecision) -> CheckResult:
-    view = world.view()
+    view = world.look_again(REFRESH_TIMEOUT)
     lines = list(_lines(decided, view, world))
     for line in lines:
         report.say(line)
@@ -100,9 +101,8 @@ def _told(world: StepContext, report: Reporter, decided: RestoreDecision) -> Che
     except EtcdTuiError as exc:
         kept = f"The report could not be kept: {exc.message}"
     owners = f"Have application owners check what was written after the backup. {kept}"
-    *first, last = next_steps(decided)
     said = f"{decided.cluster} is restored to {decided.backup.when}. {judge(view).sentence}"
-    return CheckResult(True, said, {NEXT_STEPS: [*first, owners, last]})
+    return CheckResult(True, said, report_remaining(decided, view, owners))
 
 
 def _clock(at: float) -> str:

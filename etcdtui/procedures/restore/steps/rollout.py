@@ -2,39 +2,43 @@
 
 from __future__ import annotations
 
-import json
 import re
+import shlex
 from collections.abc import Mapping
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
+from etcdtui.model.advice.unsettled import GUARD_OFF_COMMAND
 from etcdtui.model.cluster.health import in_words, judge
 from etcdtui.model.cluster.platform import OperatorFacts
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.openshift import oc_command as oc
-from etcdtui.openshift import operators
+from etcdtui.openshift import operators, quorum_guard
+from etcdtui.openshift.api_objects import ETCD
+from etcdtui.openshift.operator_activity import LOG_COMMAND
 from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.deferred import deferred_work
+from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.patience import patiently
 from etcdtui.procedures.engine.procedure import (
     Check,
     Gate,
     Goal,
     LocalWork,
+    ManualCommand,
+    ManualTask,
     Reporter,
     Step,
     StepContext,
 )
+from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.replace.operator_steps import guard_off, guard_on
 from etcdtui.procedures.restore.decision import OTHERS, RestoreTargets
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import age, listed
+from etcdtui.text import listed
 
 JOINED_WITHIN = 900.0  # seconds
-ROLLOUT = 3600.0
-PAUSE = 2.0
-STEADY = 3  # consecutive checks that must report a finished rollout
 CONTINUES = "The operator continues by itself."
 
 _FROM = re.compile(r"-from-(\d{1,9})\Z")
@@ -45,8 +49,22 @@ def rollout_steps(decided: RestoreTargets) -> tuple[Step, ...]:
     if not decided.api:
         return (_by_hand(decided),)
     others = (_rollout(decided, name) for name in operators.OPERATORS if name != "etcd")
-    off, on = ((_guard_off(),), (guard_on(OTHERS),)) if decided.guard else ((), ())
-    return (*off, _rollout(decided, "etcd"), members_step(decided), *on, *others)
+    return (*without_guard(decided, _rollout(decided, "etcd"), members_step(decided)), *others)
+
+
+def without_guard(decision: RestoreTargets, *steps: Step) -> tuple[Step, ...]:
+    """``steps``, with the quorum guard turned off before them and on after them, if it is in the way."""
+    if not decision.turns_guard_off:
+        return steps
+    # Releases up to 37de8766 planned a restore of etcd alone without these, and it could not finish.
+    off, on = (
+        replace(step, added_on_resume=decision.etcd_only)
+        for step in (
+            _guard_off(decision),
+            replace(guard_on(OTHERS), skip_if=_check_guard_stays_off(decision)),
+        )
+    )
+    return (off, *steps, on)
 
 
 def members_step(decided: RestoreTargets) -> Step:
@@ -60,24 +78,25 @@ def members_step(decided: RestoreTargets) -> Step:
         title=title,
         why=why,
         verify=Goal(
-            joined(decided),
+            OperatorWait(members=joined(decided)),
             JOINED_WITHIN,
             usual_seconds=300.0,
-            alternatives="Keep waiting, or read the operator's log (oc logs -n openshift-etcd-operator "
-            "deploy/etcd-operator). On a host where etcd does not start, its data folder must have no member "
-            "in it.",
+            alternatives=f"Keep waiting, or read the operator's log ({LOG_COMMAND}). On a host where etcd "
+            "does not start, its data folder must have no member in it.",
         ),
         estimate=120.0 * (1 + len(decided.reached)),
     )
 
 
-def _guard_off() -> Step:
+def _guard_off(decision: RestoreTargets) -> Step:
     """Without a question: the restore was confirmed."""
+    later = "Turn it on when all hosts are rebuilt." if decision.off else "A later step turns it on again."
     return replace(
         guard_off(),
-        why="With one member, the etcd operator refuses every rollout. A later step turns it on again.",
+        why=f"With one member, the etcd operator refuses every rollout. {later}",
         gate=Gate(),
         ask=None,
+        skip_if=None if decision.off else joined(decision),
         estimate=5.0,
         changes=(
             Change(
@@ -86,6 +105,14 @@ def _guard_off() -> Step:
             ),
         ),
     )
+
+
+@deferred
+def _check_guard_stays_off(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    if not decision.off:
+        return CheckResult(False, "No host is left to be rebuilt.")
+    hosts = listed([master.host for master in decision.off])
+    return CheckResult(True, f"it stays off, or the operator could not add {hosts} after the rebuild.")
 
 
 def _rollout(decided: RestoreTargets, name: str) -> Step:
@@ -97,6 +124,7 @@ def _rollout(decided: RestoreTargets, name: str) -> Step:
         title=f"Redeploy {name}",
         why="Its pods on the other hosts are gone, or older than the restore.",
         action=LocalWork(_redeploy(decided, path), argv=oc.command("patch", path, shown)),
+        verify=OperatorWait(partial(_check_redeployed, decided), path=path).as_goal(),
         cancel=CONTINUES,
         estimate=300.0 if name == "etcd" else 240.0 * (1 + len(decided.reached)),
         changes=(redeployed(name),),
@@ -109,25 +137,26 @@ def redeployed(name: str) -> Change:
 
 @deferred_work
 def _redeploy(world: StepContext, report: Reporter, decided: RestoreTargets, path: str) -> CheckResult:
-    before = ask_for(decided, world, report, path)
-    return _watched(world, report, path, before, expected_of(decided))
+    ask_for(decided, world, report, path)
+    return CheckResult(True, "The operator was asked to redeploy.")
 
 
-def asked(decided: RestoreTargets, resource: Mapping[str, Any]) -> bool:
-    """Whether this restore has already requested the rollout."""
-    return operators.redeployment_reason(resource).startswith(f"recovery-{decided.stamp}-from-")
+def read_revision_before(decision: RestoreTargets, resource: Mapping[str, Any]) -> int | None:
+    """The latest revision when this restore requested the rollout; None if it has not."""
+    reason = operators.redeployment_reason(resource)
+    if not reason.startswith(f"recovery-{decision.stamp}-from-"):
+        return None
+    match = _FROM.search(reason)
+    return int(match[1]) if match else 0
 
 
-def ask_for(decided: RestoreTargets, world: StepContext, report: Reporter, path: str) -> int:
-    """Request a rollout from one operator, unless already done; returns the latest revision before it."""
+def ask_for(decided: RestoreTargets, world: StepContext, report: Reporter, path: str) -> None:
+    """Request a rollout from one operator, unless already done."""
     resource = patiently(report, lambda: world.objects().get(path))
-    if asked(decided, resource):
-        match = _FROM.search(operators.redeployment_reason(resource))
-        return int(match[1]) if match else 0
-    before = operators.parse_rollout(resource).latest
-    body = operators.redeployment(f"recovery-{decided.stamp}-from-{before}")
-    patiently(report, lambda: world.objects().patch(path, body))
-    return before
+    if read_revision_before(decided, resource) is None:
+        before = operators.parse_rollout(resource).latest
+        body = operators.redeployment(f"recovery-{decided.stamp}-from-{before}")
+        patiently(report, lambda: world.objects().patch(path, body))
 
 
 def lacking(decided: RestoreTargets, operator: OperatorFacts) -> str:
@@ -145,32 +174,27 @@ def expected_of(decided: RestoreTargets) -> frozenset[str]:
     return frozenset(m.node for m in (decided.recovery, *decided.reached))
 
 
-def _watched(
-    world: StepContext, report: Reporter, path: str, before: int, expected: frozenset[str]
+def _check_redeployed(
+    decision: RestoreTargets, context: StepContext, resource: Mapping[str, Any]
 ) -> CheckResult:
-    """Wait until the expected nodes have a revision newer than ``before``."""
-    seen, steady, end = "", 0, world.now() + ROLLOUT
-    while True:
-        rollout = operators.parse_rollout(patiently(report, lambda: world.objects().get(path)))
-        here = [n for n in rollout.nodes if n.name in expected]
-        there = len(here) == len(expected) and all(n.current == rollout.latest for n in here)
-        # The operator's own condition, NodeInstallerProgressing, also waits for hosts that are off.
-        agreed = rollout.settled is not False or {n.name for n in rollout.nodes} != expected
-        done = rollout.latest > before and there and agreed
-        steady = steady + 1 if done else 0
-        if steady >= STEADY:
-            return CheckResult(True, rollout.sentence)
-        if rollout.sentence != seen:
-            seen = rollout.sentence
-            report.say(seen)
-        if world.now() > end:
-            return CheckResult(
-                False,
-                f"The rollout is not done after {age(ROLLOUT)}. {seen} Try again to continue watching, look "
-                "at the installer pods, or skip this.",
-            )
-        if report.cancelled.wait(PAUSE):
-            return CheckResult(False, f"Stopped watching. {seen}")
+    """The nodes have a revision from after the request. With a host off, only the stopped ones can."""
+    rollout, before = operators.parse_rollout(resource), read_revision_before(decision, resource) or 0
+    if rollout.latest <= before:
+        return CheckResult(False, "The operator has yet to make a new revision.")
+    if not decision.off:
+        return check_installed(decision, context, resource)
+    # Nodes without a pod come first. Then the installer waits for a dead one until its Node is deleted.
+    updated = {node.name for node in rollout.nodes if node.current > before}
+    return CheckResult({master.node for master in decision.reached} <= updated, rollout.sentence)
+
+
+def check_installed(
+    decision: RestoreTargets, context: StepContext, resource: Mapping[str, Any]
+) -> CheckResult:
+    """Every host that the restore reached is at the latest revision."""
+    rollout = operators.parse_rollout(resource)
+    updated = {node.name for node in rollout.nodes if node.current == rollout.latest}
+    return CheckResult(expected_of(decision) <= updated, rollout.sentence)
 
 
 def joined(decided: RestoreTargets) -> Check:
@@ -199,17 +223,34 @@ def joined(decided: RestoreTargets) -> Check:
 
 
 def _by_hand(decided: RestoreTargets) -> Step:
-    lines = "; ".join(
-        f"`oc patch {name} cluster --type=merge -p {_body(decided)}`" for name in operators.OPERATORS
-    )
+    patches = [write_redeployment(decided, path) for path in operators.OPERATORS.values()]
     return Step(
         key="by hand",
         title="Redeploy the control plane",
-        why=f"No kubeconfig is configured. Run these one after another: {lines}. After each, wait until "
-        "NodeInstallerProgressing says AllNodesAtLatestRevision.",
-        gate=Gate(GateKind.CONFIRM, prompt="Are all four redeployed on every node?"),
+        why="No kubeconfig is configured. Run these one after another. After each redeployment, wait until "
+        "NodeInstallerProgressing says AllNodesAtLatestRevision for a new revision.",
+        action=make_manual_task(decided, *patches),
+        gate=Gate(
+            GateKind.CONFIRM, prompt=ask_about_manual_task(decided, "Are all four redeployed on every node?")
+        ),
     )
 
 
-def _body(decided: RestoreTargets) -> str:
-    return json.dumps(operators.redeployment(f"recovery-{decided.stamp}"))
+def write_redeployment(decision: RestoreTargets, path: str) -> str:
+    return shlex.join(oc.command("patch", path, operators.redeployment(f"recovery-{decision.stamp}")))
+
+
+def make_manual_task(decision: RestoreTargets, *commands: str) -> ManualTask:
+    """``commands``, with those before and after them that let the operator roll out at all."""
+    first = [f"oc delete node {shlex.quote(master.node)}" for master in decision.off]
+    last = []
+    if decision.turns_guard_off:
+        first.append(GUARD_OFF_COMMAND)
+        if not decision.off:
+            last.append(shlex.join(oc.command("patch", ETCD, quorum_guard.on(OTHERS))))
+    return ManualTask(tuple(map(ManualCommand, (*first, *commands, *last))))
+
+
+def ask_about_manual_task(decision: RestoreTargets, question: str) -> str:
+    """With a host off, the cluster cannot become stable before its rebuild."""
+    return "Have you run these commands?" if decision.off else question

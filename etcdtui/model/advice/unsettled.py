@@ -1,0 +1,112 @@
+"""What keeps a control plane from being settled after a restore or a replacement, and what ends that. Pure.
+
+Settled means that no rollout runs or is still to come, no member runs a restore pod, and the quorum guard is
+on. The findings, the maintenance check and the last page of a procedure all ask here.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from etcdtui.model.cluster.health import ClusterHealth, judge
+from etcdtui.model.cluster.platform import GUARD_OVERRIDE, ApiFacts
+from etcdtui.model.cluster.restore_pod import RestorePod
+from etcdtui.model.cluster.view import FRESH_API, FRESH_ETCDCTL, FRESH_HOST, ClusterView
+from etcdtui.model.write_keys import WriteKey
+from etcdtui.text import clean, listed
+
+_GUARD_OFF_PATCH = json.dumps({"spec": {"unsupportedConfigOverrides": {GUARD_OVERRIDE: True}}})
+GUARD_OFF_COMMAND = f"oc patch etcd/cluster --type=merge -p '{_GUARD_OFF_PATCH}'"
+
+
+@dataclass(frozen=True, slots=True)
+class OpenItem:
+    """``state``: a clause on what is not settled. ``step``: what the user does about it."""
+
+    state: str
+    step: str
+
+
+def find_restore_pods(view: ClusterView) -> dict[str, RestorePod]:
+    """By node. A host's manifest counts before the API, whose pods may still be those of the backup."""
+    facts = view.api.current(view.now, FRESH_API)
+    kinds = {pod.node: pod.restore_pod for pod in facts.pods} if facts else {}
+    for host in view.hosts:
+        host_facts = host.facts.current(view.now, FRESH_HOST)
+        if host_facts is not None and host_facts.whole:
+            kinds[host.node or host.name] = host_facts.restore_pod
+    return {node: kind for node, kind in kinds.items() if kind is not None}
+
+
+def describe_restore_pod(node: str, kind: RestorePod) -> OpenItem:
+    name = clean(node, 100)
+    return OpenItem(
+        f"{name} still runs the restore pod",
+        f"Do not restart {name} or its etcd until the operator has replaced the restore pod: "
+        f"{kind.restart_effect}.",
+    )
+
+
+def is_revision_due(view: ClusterView, revision_voters: frozenset[int] | None) -> bool:
+    """Whether the voters have changed since the operator's latest revision, so that it will make another."""
+    listing = view.members.current(view.now, FRESH_ETCDCTL)
+    if listing is None or revision_voters is None:
+        return False
+    return revision_voters != {member.id for member in listing.members if not member.learner}
+
+
+def is_guard_blocking(facts: ApiFacts, health: ClusterHealth) -> bool:
+    """Whether the operator refuses a revision, while the guard is on and the cluster tolerates no failure."""
+    refusal = facts.condition("RevisionControllerDegraded")
+    refuses = refusal is not None and refusal.status == "True"
+    return refuses and not facts.guard_off and not health.quorum.tolerance
+
+
+def write_node_deletion(facts: ApiFacts | None, name: str) -> str:
+    """The command that deletes a node. With a Machine, the Node goes with that."""
+    node = facts.node(name) if facts else None
+    if node is not None and node.machine:
+        return f"oc delete machine -n openshift-machine-api {clean(node.machine, 253)}"
+    return f"oc delete node {clean(name, 253)}"
+
+
+def describe_dead_target(facts: ApiFacts) -> OpenItem | None:
+    """The operator's installer prefers a node that is down, and waits for it without a limit."""
+    node = facts.node(facts.installing)
+    if node is None or node.ready:
+        return None
+    name = clean(node.name, 100)
+    return OpenItem(
+        f"the rollout waits for {name}, which is not Ready",
+        f"Start {name}. If it is gone for good, delete it: {write_node_deletion(facts, node.name)}",
+    )
+
+
+def list_open_items(view: ClusterView) -> tuple[OpenItem, ...]:
+    """All that is known not to be settled, in the order in which it is dealt with."""
+    pods = (describe_restore_pod(node, kind) for node, kind in find_restore_pods(view).items())
+    facts = view.api.current(view.now, FRESH_API)
+    return (*pods, *(_list_operator_items(view, facts) if facts else ()))
+
+
+def _list_operator_items(view: ClusterView, facts: ApiFacts) -> Iterator[OpenItem]:
+    wait = "Reboot no node until the etcd operator has finished its rollout."
+    if dead_target := describe_dead_target(facts):
+        yield dead_target
+    elif facts.nodes_behind:
+        yield OpenItem(
+            f"etcd is still to be restarted on {listed(list(map(clean, facts.nodes_behind)))}", wait
+        )
+    elif is_revision_due(view, facts.revision_voters):
+        yield OpenItem("a rollout is still to come", wait)
+    if facts.guard_off:
+        yield OpenItem("the quorum guard is off", advise_guard_on(judge(view), view.read_only))
+
+
+def advise_guard_on(health: ClusterHealth, read_only: bool) -> str:
+    key = WriteKey.QUORUM_GUARD.shown(read_only)
+    if health.nodes:
+        return f"When all {health.nodes} members vote, turn the quorum guard on: {key}"
+    return f"Turn the quorum guard on: {key}"
