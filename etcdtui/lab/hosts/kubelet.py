@@ -1,6 +1,6 @@
 """Simulated kubelet: follows the host's manifests folder, and runs a real etcd from its manifest.
 
-Only the container ``etcd`` has a process. The others count as running while their pod exists.
+Only the member's container ``etcd`` has a process. The others count as running while their pod exists.
 """
 
 from __future__ import annotations
@@ -41,6 +41,7 @@ class ContainerState:
     namespace: str
     image: str
     state: str  # "running" or "exited"
+    created: float = field(default_factory=time.monotonic)
     pid: int | None = None
     started_at: str = ""
     finished_at: str = ""
@@ -190,7 +191,7 @@ class Kubelet:
     def _sync(self) -> None:
         self._read_manifests()
         run = self._run
-        pod = next((p for p in self._pods.values() if any(c.name == "etcd" for c in p.containers)), None)
+        pod = next((p for p in self._pods.values() if any(_is_member(p, c) for c in p.containers)), None)
         if run is not None and (pod is None or pod.source != run.pod.source):
             self._stop_process(run.pod.grace)
             run = self._run = None
@@ -233,8 +234,8 @@ class Kubelet:
             pod=pod.name,
             namespace=pod.namespace,
             image=container.image,
-            state="exited" if container.name == "etcd" else "running",
-            started_at="" if container.name == "etcd" else _now(),
+            state="exited" if _is_member(pod, container) else "running",
+            started_at="" if _is_member(pod, container) else _now(),
             log=str(self.node.at(f"/var/log/pods/{folder}/{container.name}/0.log")),
             env=container.env,
             mounts=container.mounts,
@@ -279,6 +280,7 @@ class Kubelet:
             state,
             id=secrets.token_hex(32),
             state="running",
+            created=time.monotonic(),
             pid=run.process.pid,
             started_at=_now(hangs),
             finished_at="",
@@ -333,7 +335,8 @@ class Kubelet:
         states = tuple(self._states.values())
         before = dict(self._before)
         self._published, self._published_before = (dict(self._pods), states), before
-        known = (*states, *before.values(), *self._gone)
+        # The newest first, as crictl lists them.
+        known = tuple(sorted((*states, *before.values(), *self._gone), key=lambda state: -state.created))
         if known != self._written:
             self._written = known
             text = json.dumps({"containers": [asdict(state) for state in known]})
@@ -341,6 +344,10 @@ class Kubelet:
             with contextlib.suppress(OSError):
                 write_private(self.node.at(places.CONTAINERS), "".join(lines).encode())
                 write_private(self.node.at(places.KUBELET_STATE), text.encode())
+
+
+def _is_member(pod: Pod, container: Container) -> bool:
+    return (pod.namespace, container.name) == ("openshift-etcd", "etcd")
 
 
 def _last_lines(log: Path) -> str:

@@ -199,7 +199,7 @@ def restore_pods(plan: Plan, node: Node, revision: int) -> dict[str, dict[str, A
 
 
 def restore_pod(plan: Plan, node: Node, revision: int) -> dict[str, Any]:
-    """The static pod with which cluster-restore.sh replaces etcd's: one container, one member, old data."""
+    """The static pod with which cluster-restore.sh replaces etcd's: one member, old data, no etcdctl."""
     return _lonely(plan, node, revision, _script(node, _RESTORE, bump=plan.era.bump))
 
 
@@ -210,8 +210,13 @@ def _lonely(plan: Plan, node: Node, revision: int, script: str) -> dict[str, Any
         "backup-dir": f"{places.DATA}-backup",
     }
     hosts = {**mounts, "cert-dir": places.HOST_CERTIFICATES}
-    own = {**shared_variables(plan, node), "ETCD_INITIAL_CLUSTER_STATE": "existing"}
-    return _pod([_container("etcd", ["/bin/sh", "-c", script], own, mounts)], hosts, revision)
+    shared = shared_variables(plan, node)
+    own = {**shared, "ETCD_INITIAL_CLUSTER_STATE": "existing"}
+    containers = [_container("etcd", ["/bin/sh", "-c", script], own, mounts)]
+    if "only" in plan.era.has:
+        command = ["/bin/sh", "-c", _BESIDE["etcd-readyz"]]
+        containers.append(_container("etcd-readyz", command, shared, {"cert-dir": places.POD_CERTIFICATES}))
+    return _pod(containers, hosts, revision)
 
 
 def _script(node: Node, beginning: str, *, bump: int = 0, arguments: str = "") -> str:

@@ -29,6 +29,7 @@ def read_containers():
             **{"id": identity, "name": name, "pod": pod, "namespace": namespace, "image": "etcd", "log": log},
             "restarts": int(os.path.basename(log).removesuffix(".log")),
             "state": "exited" if status["FinishedAt"] else "running",
+            "created": status["CreatedAt"],
             "started_at": format_time(status["StartedAt"]),
             "finished_at": format_time(status["FinishedAt"]),
             "exit_code": status["ExitCode"],
@@ -44,7 +45,7 @@ def print_log(container, words):
 
 
 def main(verb, *words):
-    containers = sorted(read_containers(), key=lambda container: container["started_at"], reverse=True)
+    containers = sorted(read_containers(), key=lambda container: container["created"], reverse=True)
     if verb == "ps":
         return crictl.ps(containers, words)
     if verb == "stop":
