@@ -11,6 +11,7 @@ from etcdtui.openshift.paths import Layout
 
 NAMESPACE = "openshift-etcd"
 CONTAINER = "etcdctl"
+RESTORE_CONTAINER = "etcd"  # the pod of a restore has no etcdctl container; this one has the same contents
 _CERTIFICATES = "/etc/kubernetes/static-pod-certs"
 _ABSENT = "/nonexistent"  # exists only on the host
 

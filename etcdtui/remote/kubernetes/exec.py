@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from urllib3 import exceptions as http
 
 from etcdtui.errors import (
+    ContainerMissing,
     Dropped,
     EtcdTuiError,
     KubeletSilent,
@@ -37,7 +38,7 @@ _NO_KUBELET = re.compile(r"dialing backend|error sending request")
 _KUBELET_TLS = re.compile(r"\b(tls|x509): ")
 _NO_CONTAINER = re.compile(
     r"container not found|pod does not exist|is not created or running|CONTAINER_EXITED|in a completed pod"
-    r"|cannot exec in a stopped"
+    r"|cannot exec in a stopped|is not valid for pod"
 )
 
 
@@ -99,7 +100,7 @@ def _explain_failed_start(container: Container, reason: str) -> Unreachable:
             f"The API does not reach {container.host}: its kubelet does not answer ({said}).",
             "Check the machine and its kubelet, over SSH or its console.",
         )
-    failure = PodMissing if _NO_CONTAINER.search(reason) else Unreachable
+    failure = ContainerMissing if _NO_CONTAINER.search(reason) else Unreachable
     return failure(f"The API starts no command on {container.host}: {said}.")
 
 

@@ -7,7 +7,7 @@ import threading
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, TypeVar
 
-from etcdtui.errors import NotFound, Unreachable
+from etcdtui.errors import ContainerMissing, NotFound, Unreachable
 from etcdtui.openshift import etcd_pod
 from etcdtui.remote.command_wrapping import split_sudo
 from etcdtui.remote.runner import Completed
@@ -31,7 +31,7 @@ class NodeRunner:
         self.host, self._node, self._jobs, self._api = host, node, jobs, api
         self._debug: DebugPod | None = None
         self._lock = threading.Lock()
-        self._pods: dict[str, PodRunner] = {}
+        self._pods: dict[tuple[str, str], PodRunner] = {}  # by pod and container
         self._closed = False
 
     def allow(self) -> None:
@@ -77,7 +77,10 @@ class NodeRunner:
         """Call ``act`` with the runner of the pod for ``argv``, and the command to run in it."""
         head, command = split_sudo(argv)
         if etcd_pod.is_exec(head):
-            return act(self._etcd(head[5]), command)
+            try:
+                return act(self._etcd(head[5], etcd_pod.CONTAINER), command)
+            except ContainerMissing:  # not remembered: the usual pod returns under the same name
+                return act(self._etcd(head[5], etcd_pod.RESTORE_CONTAINER), command)
         with self._lock:
             self._refuse_closed()
             debug = self._debug
@@ -94,16 +97,16 @@ class NodeRunner:
             debug.forget(runner)
             return act(debug.runner(), command)
 
-    def _etcd(self, pod: str) -> PodRunner:
+    def _etcd(self, pod: str, name: str) -> PodRunner:
         from etcdtui.remote.kubernetes.exec import Container
         from etcdtui.remote.kubernetes.pod_runner import PodRunner
 
         with self._lock:
             self._refuse_closed()
-            if pod not in self._pods:
-                container = Container(self.host, etcd_pod.NAMESPACE, pod, etcd_pod.CONTAINER)
-                self._pods[pod] = PodRunner(container, self._api)
-            return self._pods[pod]
+            if (pod, name) not in self._pods:
+                container = Container(self.host, etcd_pod.NAMESPACE, pod, name)
+                self._pods[pod, name] = PodRunner(container, self._api)
+            return self._pods[pod, name]
 
     def _refuse_closed(self) -> None:
         """Refuse connections after ``close``: they would never be closed."""

@@ -1,0 +1,61 @@
+"""Commands for etcd's pod while that is the pod of a restore, which has no container etcdctl."""
+
+import json
+from unittest.mock import Mock
+
+import pytest
+
+from etcdtui.errors import Forbidden, PodMissing
+from etcdtui.openshift import etcd_pod
+from etcdtui.remote.kubernetes import exec as pod_exec
+from etcdtui.remote.kubernetes import websocket
+from etcdtui.remote.kubernetes.node_runner import NodeRunner
+from etcdtui.remote.kubernetes.pace import Pace
+
+NOT_IN_POD = (400, "container {} is not valid for pod etcd-node1")
+# The API still has the usual pod, and the kubelet runs another.
+NOT_ON_NODE = (500, 'unable to upgrade connection: container not found ("{}")')
+
+
+class Pod:
+    """Answers requests for ``pods/exec``; ``refusals`` has status and message by container."""
+
+    def __init__(self, monkeypatch, **refusals):
+        self.refusals, self.requested = refusals, []
+        monkeypatch.setattr(websocket, "connect", self._connect)
+        monkeypatch.setattr(pod_exec.Exec, "await_start", Mock())
+        api = Mock(server="https://api", source="kubeconfig", handshakes=Pace())
+        self._runner = NodeRunner("m1", lambda: "node1", "/jobs", lambda: api)
+
+    def _connect(self, settings, path, query, seconds):
+        name = dict(query)["container"]
+        self.requested.append(name)
+        if name in self.refusals:
+            status, message = self.refusals[name]
+            raise websocket.Refused(status, json.dumps({"message": message.format(name)}).encode())
+        return Mock()
+
+    def start_command(self):
+        """The container in which a command starts."""
+        return self._runner.stream((*etcd_pod.exec_words("etcd-node1"), "cat"), timeout=60).container.name
+
+
+@pytest.mark.parametrize("refusal", [NOT_IN_POD, NOT_ON_NODE])
+def test_command_runs_in_the_etcd_container_until_the_usual_pod_is_back(monkeypatch, refusal):
+    pod = Pod(monkeypatch, etcdctl=refusal)
+    assert pod.start_command() == "etcd"
+    pod.refusals.clear()
+    assert pod.start_command() == "etcdctl"
+
+
+def test_restore_pod_whose_etcd_is_down_counts_as_missing(monkeypatch):
+    with pytest.raises(PodMissing, match=r'\("etcd"\)'):
+        Pod(monkeypatch, etcdctl=NOT_IN_POD, etcd=NOT_ON_NODE).start_command()
+
+
+@pytest.mark.parametrize(("status", "error"), [(403, Forbidden), (404, PodMissing)])
+def test_other_refusals_are_not_retried_in_the_etcd_container(monkeypatch, status, error):
+    pod = Pod(monkeypatch, etcdctl=(status, "refused"))
+    with pytest.raises(error):
+        pod.start_command()
+    assert pod.requested == ["etcdctl"]
