@@ -16,7 +16,7 @@ from tests.waiting import until
 LONGEST = 900  # seconds for a procedure, or for the nodes to recover
 CONFIG = UP / "config/etcdtui/clusters.toml"
 WAYS = ("api", "ssh")
-FIND_ETCD = "pgrep -x etcd"
+FIND_ETCD = "pgrep -f '^etcd .*--peer-cert-file'"  # the member's process, not that of another pod
 
 kubectl = Kubectl(PLAN.kubeconfig)
 

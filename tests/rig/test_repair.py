@@ -1,14 +1,17 @@
 """Real faults on one node, repaired through the API and over SSH in turn."""
 
+import json
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from etcdtui.lab.paths import MANIFESTS
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.diagnosis.unreachable_rules import STARTUP
 from etcdtui.openshift.api_objects import ETCD, OPERATORS, PODS, VERSION
 from tests.rig import openshift
 from tests.rig.driving import FIND_ETCD, WAYS, etcdtui, kubectl, list_debug_pods, sudo, wait
+from tests.rig.hosted_etcd import run_hosted_etcd
 from tests.rig.layout import NODES, PLAN
 
 pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
@@ -33,20 +36,28 @@ def is_api_steady():
         return all(list(pool.map(openshift.ask, 3 * urls)))
 
 
+def list_diagnosed_causes(way):
+    output = etcdtui(way, "diagnose", NODE.name, "--json", code=None)
+    return [diagnosis["cause"] for diagnosis in json.loads(output)["diagnoses"]]
+
+
 def assert_repaired():
     assert openshift.is_serving(NODE)
     assert list_debug_pods() == []
 
 
 @by_either_way
-def test_fix_restarts_a_frozen_etcd(way):
+def test_fix_restarts_a_frozen_etcd_and_not_that_of_another_pod(way):
     frozen = sudo(NODE, FIND_ETCD)
     if way == "api":  # it cannot tell a young etcd that is silent from one that starts
         wait(lambda: int(sudo(NODE, f"ps -o etimes= -p {frozen}")) > STARTUP)
-    sudo(NODE, f"kill -STOP {frozen}")
-    if way == "api":  # until the API servers give up that member, a repair may have to be begun twice
-        wait(is_api_steady)
-    etcdtui(way, *FIX)
+    with run_hosted_etcd(NODE):
+        sudo(NODE, f"kill -STOP {frozen}")
+        if way == "api":  # until the API servers give up that member, a repair may have to be begun twice
+            wait(is_api_steady)
+        else:  # only the state of the member's own process shows this cause
+            wait(lambda: list_diagnosed_causes(way) == [Cause.FROZEN.value])
+        etcdtui(way, *FIX)
     assert sudo(NODE, FIND_ETCD) != frozen
     assert_repaired()
 

@@ -1,10 +1,13 @@
-"""The replacement of a member, with its questions answered."""
+"""The replacement of a member, with its questions answered, beside another pod's etcd."""
 
 import pytest
 
 from etcdtui.lab.paths import DATABASE
+from etcdtui.procedures.restore.plan import RestoreRequest
+from etcdtui.procedures.service import Operations
 from tests.live.guiding import replaced
-from tests.rig.driving import FIND_ETCD, WAYS, list_debug_pods, read_member_ids, sudo, watch_rig
+from tests.rig.driving import FIND_ETCD, WAYS, etcdtui, list_debug_pods, read_member_ids, sudo, watch_rig
+from tests.rig.hosted_etcd import NAMESPACE, POD, run_hosted_etcd
 from tests.rig.layout import NODES
 
 pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
@@ -15,7 +18,7 @@ NODE = NODES[1]
 @pytest.mark.parametrize("way", WAYS)
 def test_member_with_damaged_data_is_removed_and_joins_with_a_new_id(way, tmp_path):
     before = read_member_ids()
-    with watch_rig(way, tmp_path) as watch:
+    with run_hosted_etcd(NODE), watch_rig(way, tmp_path) as watch:
         sudo(NODE, f"rm {DATABASE}; head -c 1M /dev/urandom >{DATABASE}; kill -KILL $({FIND_ETCD})")
         watch.until(lambda seen: (pod := seen.member(NODE.name).pod) and pod.restarts > 1 and pod.waiting)
         # Unlike OpenShift's, this pod has no readiness probe.
@@ -23,3 +26,11 @@ def test_member_with_damaged_data_is_removed_and_joins_with_a_new_id(way, tmp_pa
     after = read_member_ids()
     assert [name for name in before if before[name] != after[name]] == [NODE.name]
     assert list_debug_pods() == []
+
+
+def test_restore_plan_warns_about_the_etcd_of_another_pod(tmp_path):
+    etcdtui("api", "backup")
+    with run_hosted_etcd(NODE), watch_rig("ssh", tmp_path) as watch:
+        operations = Operations(watch.cluster, tmp_path)
+        plan = operations.plan(RestoreRequest(operations.look_for_restore()))
+    assert f"the pod {NAMESPACE}/{POD} on {NODE.name}," in plan.warning
