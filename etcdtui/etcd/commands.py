@@ -14,8 +14,14 @@ _BY_FLAGS = (
     '${ETCDCTL_CACERT:+"--cacert=$ETCDCTL_CACERT"} ${ETCDCTL_CERT:+"--cert=$ETCDCTL_CERT"} '
     '${ETCDCTL_KEY:+"--key=$ETCDCTL_KEY"} "$@"'
 )
-# The static pod of a restore has only the etcd container, which has etcdctl as well.
+# The static pod of a restore has no etcdctl container, but its etcd container has the program.
 _IN_CONTAINER = (
+    'for name in etcdctl etcd; do id=$("$0" ps -q --state Running --label '
+    '"io.kubernetes.container.name=$name" --label io.kubernetes.pod.namespace=openshift-etcd | head -n 1); '
+    '[ -z "$id" ] || exec "$0" exec "$id" "$@"; done; echo "no container of etcd runs here" >&2; exit 1'
+)
+# In the records of earlier versions. It also finds the containers of other pods.
+_IN_ANY_CONTAINER = (
     'for name in etcdctl etcd; do id=$("$0" ps -q --state Running --label '
     '"io.kubernetes.container.name=$name" | head -n 1); [ -z "$id" ] || exec "$0" exec "$id" "$@"; done; '
     'echo "no container of etcd runs here" >&2; exit 1'
@@ -88,6 +94,11 @@ def _inside(access: ClientAccess) -> tuple[str, ...]:
     if access.by_name:
         return (*access.sudo, "sh", "-c", _IN_CONTAINER, access.crictl)
     return (*access.sudo, access.crictl, "exec", access.container)
+
+
+def correct_script(word: str) -> str:
+    """A word of a recorded command; a script that an earlier version got wrong is replaced."""
+    return _IN_CONTAINER if word == _IN_ANY_CONTAINER else word
 
 
 def endpoint_status_json(access: ClientAccess, endpoints: Sequence[str] | None = None) -> tuple[str, ...]:

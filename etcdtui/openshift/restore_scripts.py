@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from etcdtui.errors import NotAllowed, UnexpectedOutput
 from etcdtui.model.hints import pick
 from etcdtui.openshift import releases as eras
+from etcdtui.openshift.containers import RunningContainer, parse_containers
 from etcdtui.openshift.host.host_scripts import COROSYNC
 from etcdtui.openshift.host.printed_values import by_word
 from etcdtui.openshift.paths import Layout
@@ -58,6 +59,7 @@ class HostReport:
     others_size: int = 0  # everything else in the data folder
     kept_size: int = 0  # old data from an earlier restore in the script's folder
     raft_index: int | None = None  # highest one in revision.json, 0 if unreadable; None: no such file
+    containers: tuple[RunningContainer, ...] = ()
 
 
 def report_script(layout: Layout, node: str, address: str) -> tuple[str, ...]:
@@ -110,6 +112,7 @@ def parse_report(output: str) -> HostReport:
         others_size=sum(others),
         kept_size=sum(kept),
         raft_index=index[0] if index else None,
+        containers=parse_containers(sections.get("container", [])),
     )
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from importlib import import_module
 from typing import Any, get_type_hints
@@ -10,6 +10,7 @@ from typing import Any, get_type_hints
 import msgspec
 
 from etcdtui.errors import ConfigError, NotAllowed
+from etcdtui.etcd.commands import correct_script
 from etcdtui.model.hints import name_command
 from etcdtui.procedures.engine.debug_pods import add_debug_pods
 from etcdtui.procedures.engine.procedure import Procedure, Step
@@ -39,7 +40,7 @@ def rebuild(run: RunRecord) -> Procedure:
     ).build
     try:
         stored = run.parameters if run.schema == SCHEMA else migrate_parameters(run.kind, run.parameters)
-        decided = msgspec.convert(stored, get_type_hints(build)["decided"])
+        decided = msgspec.convert(_correct_scripts(stored), get_type_hints(build)["decided"])
         return add_debug_pods(
             build(run.id, run.cluster, decided), msgspec.convert(stored, _Common).debug_pods
         )
@@ -49,6 +50,17 @@ def rebuild(run: RunRecord) -> Procedure:
             f"Abandon it, and check on the hosts what it ran: {name_command('journal', run.id)}",
             code=Refusal.UNREADABLE_RECORD,
         ) from exc
+
+
+def _correct_scripts(stored: object) -> object:
+    """Some decisions hold whole commands, with the scripts of the version that planned them."""
+    if isinstance(stored, str):
+        return correct_script(stored)
+    if isinstance(stored, Mapping):
+        return {key: _correct_scripts(value) for key, value in stored.items()}
+    if isinstance(stored, list | tuple):
+        return [_correct_scripts(value) for value in stored]
+    return stored
 
 
 def read_decision(run: RunRecord) -> Any:

@@ -23,7 +23,6 @@ def diagnose_unread_host(e: Evidence) -> Diagnosis | None:
     if e.by_api or any(tried.connected for tried in e.tries):
         what = f"etcd on {e.name} is not {'running' if refused else 'responding'}, its host cannot be read"
         step = "Diagnose again in a minute, or check its container over SSH or its console"
-        return Diagnosis(
-            Cause.UNKNOWN, what, because, Sure.UNSURE, step, "sudo crictl ps -a", by_silence=True
-        )
+        command = "sudo crictl ps -a --label io.kubernetes.pod.namespace=openshift-etcd"
+        return Diagnosis(Cause.UNKNOWN, what, because, Sure.UNSURE, step, command, by_silence=True)
     return None

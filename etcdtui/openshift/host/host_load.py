@@ -37,14 +37,13 @@ def parse_load(stdout: bytes, host: str) -> tuple[HostLoad, tuple[SlowRange, ...
     cpu = _subtract(found, "cpu", 8)
     ticks = sum(cpu) or 1.0
     (total,), (free,) = (_parse_numbers(first_line(found, f"Mem{k}:"), 1) for k in ("Total", "Available"))
-    etcd = _parse_etcd(found, seconds)
     load = HostLoad(
         idle=(cpu[3] + cpu[4]) / ticks,
         steal=cpu[7] / ticks,
         memory_free=free / total if total else 1.0,
         device=_parse_device(found, seconds),
-        etcd=etcd,
-        others=tuple(_parse_others(found, seconds)) if etcd else (),
+        etcd=_parse_etcd(found, seconds),
+        others=tuple(_parse_others(found, seconds)),
     )
     return load, parse_slow_ranges(found.get("log", ()), first_time(found.get("date", ())))
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.problems import Fault, Problem
+from etcdtui.openshift.containers import RunningContainer, parse_containers
 from etcdtui.openshift.host.printed_values import by_word
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Check, StepContext
@@ -30,8 +31,8 @@ _STATE = script("restore/host_state")
 
 @dataclass(frozen=True, slots=True)
 class HostState:
-    """``manifests`` and ``aside`` are existing paths, ``running`` the names of running containers, ``seen``
-    the lines of crictl about them."""
+    """``manifests`` and ``aside`` are existing paths, ``running`` the names of the static pods' running
+    containers, ``seen`` the lines of crictl about them."""
 
     data: bool
     data_aside: bool
@@ -44,6 +45,8 @@ class HostState:
     runtime: bool  # whether the container runtime answered
     seen: tuple[str, ...] = ()
     apart: bool = False  # the data is on another filesystem than its destination, so a move would copy it
+    installer_running: bool = False  # the etcd operator's installer, which writes etcd's manifest
+    containers: tuple[RunningContainer, ...] = ()  # of all pods
 
 
 def state_of(decided: RestoreTargets, master: Master, world: StepContext) -> HostState:
@@ -80,6 +83,8 @@ def state_of(decided: RestoreTargets, master: Master, world: StepContext) -> Hos
         runtime="no-runtime" not in sections,
         seen=tuple(sections.get("seen", [])),
         apart="apart" in sections,
+        installer_running="installer" in sections,
+        containers=parse_containers(sections.get("container", [])),
     )
 
 

@@ -21,8 +21,9 @@ from etcdtui.procedures.move_aside import data_leaves
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.restore import choose, revision_bump
 from etcdtui.procedures.restore.acceptance import to_accept
-from etcdtui.procedures.restore.decision import Master, RestoreDecision
+from etcdtui.procedures.restore.decision import Master, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.earlier_runs import refuse_second
+from etcdtui.procedures.restore.foreign_pods import warn_about_foreign_pods
 from etcdtui.procedures.restore.step_order import restore_steps, restoring
 from etcdtui.procedures.restore.steps.safety_backup import fresh_backup
 from etcdtui.procedures.restore.survey import Survey, client_url_of, node_of
@@ -118,7 +119,13 @@ def plan(
         beside=tuple(h.name for h in view.hosts if data_leaves(view, h.name)),
     )
     advice = advise(view, looked.survivors, (chosen_backup,), looked.quorum_hosts)
-    return replace(build(procedure_id, view.name, decided, (*reasons, raising)), warning=not_needed(advice))
+    warning = make_warning(looked, decided, advice)
+    return replace(build(procedure_id, view.name, decided, (*reasons, raising)), warning=warning)
+
+
+def make_warning(survey: Survey, decision: RestoreTargets, advice: Advice) -> str:
+    """The reasons against a restore. Other pods come first, because only the plan shows them."""
+    return f"{warn_about_foreign_pods(survey, decision)} {not_needed(advice)}".strip()
 
 
 def not_needed(advice: Advice) -> str:

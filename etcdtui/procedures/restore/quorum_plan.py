@@ -26,8 +26,8 @@ from etcdtui.procedures.restore.decision import QUORUM, QuorumDecision
 from etcdtui.procedures.restore.earlier_runs import refuse_second
 from etcdtui.procedures.restore.plan import (
     LayoutOf,
+    make_warning,
     master_of,
-    not_needed,
     refuse_restoring,
     refuse_unlisted,
     refuse_unnamed,
@@ -109,7 +109,8 @@ def plan(
         beside=tuple(h.name for h in view.hosts if data_leaves(view, h.name)),
     )
     advice = advise(view, looked.survivors, view.known_backups, looked.quorum_hosts)
-    return replace(build(procedure_id, view.name, decided, reasons), warning=not_needed(advice))
+    warning = make_warning(looked, decided, advice)
+    return replace(build(procedure_id, view.name, decided, reasons), warning=warning)
 
 
 # -- decisions

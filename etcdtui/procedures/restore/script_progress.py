@@ -9,8 +9,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from etcdtui.openshift import releases
+from etcdtui.openshift.containers import list_foreign_pods
 from etcdtui.procedures.engine.procedure import JobStatus, StepContext, Watch
 from etcdtui.procedures.restore.decision import Master, RestoreTargets
+from etcdtui.procedures.restore.foreign_pods import name_pods
 from etcdtui.procedures.restore.host_state import in_crictl, state_of
 from etcdtui.procedures.restore.script_output import ScriptProgress, advise_undo, heard
 from etcdtui.procedures.restore.steps.stop_hosts import WAYS_OUT, usual
@@ -57,6 +59,15 @@ def _waiting(watched: _Watched, world: StepContext, progress: ScriptProgress, qu
     if waited <= rule:
         return JobStatus(since)
     state = state_of(watched.decided, watched.master, world)
+    foreign_pods = list_foreign_pods(state.containers, (name,))
+    if foreign_pods and name not in state.running:
+        cause = f"The control plane's has stopped, but one of that name runs in {name_pods(foreign_pods)}."
+        alarm = (
+            f"{watched.script} on {host} waits without limit for every container named {name}. {cause} "
+            "Move that workload to another node. If the API is down, stop its container on the host "
+            "yourself, again if the kubelet restarts it too quickly."
+        )
+        return JobStatus(f"{since} {cause}", alarm, f"foreign {name}")
     if not state.runtime:
         seen = "crictl does not answer there"
     elif name in state.running:

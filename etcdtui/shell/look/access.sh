@@ -44,9 +44,10 @@ elif have python3; then command -v python3 | told python; fi
 PATH=$PATH:$tools
 if have etcdctl; then command -v etcdctl | told etcdctl; fi
 if have crictl; then
-  # The static pod of a restore has only the etcd container, which has etcdctl as well.
+  # The static pod of a restore has no etcdctl container, but its etcd container has the program.
   for inside in etcdctl etcd; do
-    id=$(crictl ps -q --state Running --label "io.kubernetes.container.name=$inside" 2>/dev/null | head -n 1)
+    id=$(crictl ps -q --state Running --label io.kubernetes.pod.namespace=openshift-etcd \
+      --label "io.kubernetes.container.name=$inside" 2>/dev/null | head -n 1)
     if [ -n "$id" ]; then printf '%s\n' "$id" | told container; break; fi
   done
 fi

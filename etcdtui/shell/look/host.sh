@@ -103,7 +103,7 @@ if have openssl; then
 fi
 PATH=$PATH:$tools
 if have etcdctl; then printf 'etcdctl path\n'
-elif have crictl && [ -n "$(crictl ps -q --state Running \
+elif have crictl && [ -n "$(crictl ps -q --state Running --label io.kubernetes.pod.namespace=openshift-etcd \
   --label io.kubernetes.container.name=etcdctl 2>/dev/null)" ]; then printf 'etcdctl container\n'
 fi
 { date +%s.%N; date +%s; } | told ended

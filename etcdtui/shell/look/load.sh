@@ -7,15 +7,22 @@
 limit=$1 seconds=$2 data=$3
 printf 'etcdtui load\n'
 find_container() {
-  timeout -k 1 "$limit" crictl ps -q --label io.kubernetes.container.name=etcd 2>/dev/null |
-    grep -E '^[0-9a-f]{6,64}$' | head -n 1
+  timeout -k 1 "$limit" crictl ps -q --label io.kubernetes.pod.namespace=openshift-etcd \
+    --label io.kubernetes.container.name=etcd 2>/dev/null | grep -E '^[0-9a-f]{6,64}$' | head -n 1
 }
-# On a starved host the container runtime is late, too. It is asked only if the name does not tell.
-pid=$(grep -lx etcd /proc/[0-9]*/comm 2>/dev/null | cut -d / -f 3)
-case $pid in '' | *"$nl"*)
-  pid=$(timeout -k 1 "$limit" crictl inspect "$(find_container)" 2>/dev/null |
-    sed -n 's/^ \{2,8\}"pid": \([0-9][0-9]*\).*/\1/p' | head -n 1);;
-esac
+# The metrics proxy is named etcd as well, and so are those of other pods: the member has the database open.
+find_process() {
+  grep -lx etcd /proc/[0-9]*/comm 2>/dev/null | cut -d / -f 3 | while read -r number; do
+    for file in "/proc/$number"/fd/*; do
+      # shellcheck disable=SC3013
+      if [ "$file" -ef "$data/member/snap/db" ]; then echo "$number"; return; fi
+    done
+  done
+}
+# On a starved host the container runtime is late, too. It is asked only if no process has the database.
+pid=$(find_process)
+[ -n "$pid" ] || pid=$(timeout -k 1 "$limit" crictl inspect "$(find_container)" 2>/dev/null |
+  sed -n 's/^ \{2,8\}"pid": \([0-9][0-9]*\).*/\1/p' | head -n 1)
 [ "${pid:-0}" -gt 1 ] || pid=none
 device=$(stat -Lc %d "$(near "$data")" 2>/dev/null) || device=0
 device="$((device >> 8 & 4095)) *$((device & 255 | device >> 12 & 1048320))"

@@ -28,7 +28,8 @@ if have systemctl; then
   timeout -k 1 "$limit" systemctl show -p LoadState -p ActiveState kubelet.service 2>/dev/null | told unit
 fi
 if have crictl; then
-  ids=$(timeout -k 1 "$limit" crictl ps -a -q --label io.kubernetes.container.name=etcd 2>/dev/null)
+  ids=$(timeout -k 1 "$limit" crictl ps -a -q --label io.kubernetes.pod.namespace=openshift-etcd \
+    --label io.kubernetes.container.name=etcd 2>/dev/null)
   printf 'runtime %s\n' $?
   for id in $(printf '%s\n' "$ids" | grep -E '^[0-9a-f]{6,64}$' | head -n 2); do
     printf 'container %s\n' "$id"

@@ -7,8 +7,8 @@ manifests=$1 resources=$2; shift 2
 [ -e "$manifests/etcd-pod.yaml" ] && echo manifest
 printf 'kubelet %s\n' "$(systemctl is-active kubelet.service 2>/dev/null)"
 if command -v crictl >/dev/null 2>&1; then
-  timeout -k 1 10 crictl ps -q --state Running --label io.kubernetes.container.name=etcd 2>/dev/null |
-    head -n 1 | sed 's/^/container /'
+  timeout -k 1 10 crictl ps -q --state Running --label io.kubernetes.pod.namespace=openshift-etcd \
+    --label io.kubernetes.container.name=etcd 2>/dev/null | head -n 1 | sed 's/^/container /'
 fi
 revision() {
   grep -o '"\{0,1\}revision"\{0,1\}: *["'"'"']\{0,1\}[0-9][0-9]*' "$1" 2>/dev/null |

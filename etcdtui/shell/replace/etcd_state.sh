@@ -11,7 +11,7 @@ data=${3%/*} aside=$4
 . ../common/apart.sh
 . ../common/runtime.sh
 
-ids=$(timeout -k 1 10 crictl ps -q --state Running --label io.kubernetes.container.name=etcd 2>/dev/null) ||
-  echo no-runtime
+ids=$(timeout -k 1 10 crictl ps -q --state Running --label io.kubernetes.pod.namespace=openshift-etcd \
+  --label io.kubernetes.container.name=etcd 2>/dev/null) || echo no-runtime
 [ -n "$ids" ] && echo running
 . ../common/end.sh

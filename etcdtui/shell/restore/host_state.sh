@@ -20,12 +20,19 @@ done
 shift
 . ../common/runtime.sh
 
-for name; do
-  label=io.kubernetes.container.name=$name
-  ids=$(timeout -k 1 10 crictl ps -q --state Running --label "$label" 2>/dev/null) ||
-    { echo no-runtime; break; }
+# Arguments: the name of a container of the control plane, then options. Other pods may use the same name.
+list_running() {
+  container=$1; shift
+  case $container in etcd* | installer) namespace=openshift-etcd;; *) namespace=openshift-$container;; esac
+  timeout -k 1 10 crictl ps "$@" --state Running --label "io.kubernetes.pod.namespace=$namespace" \
+    --label "io.kubernetes.container.name=$container" 2>/dev/null
+}
+for name in "$@" installer; do
+  ids=$(list_running "$name" -q) || { echo no-runtime; echo end; exit 0; }
   [ -n "$ids" ] || continue
+  if [ "$name" = installer ]; then echo installer; continue; fi
   printf 'running %s\n' "$name"
-  timeout -k 1 10 crictl ps --state Running --label "$label" 2>/dev/null | tail -n +2 | sed 's/^/seen /'
+  list_running "$name" | tail -n +2 | sed 's/^/seen /'
 done
+. ../common/containers.sh
 . ../common/end.sh

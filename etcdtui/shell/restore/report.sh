@@ -51,4 +51,5 @@ for kind in peer serving; do
   done
 done
 have crictl && printf 'crictl\n'
+. ../common/containers.sh
 printf 'end\n'

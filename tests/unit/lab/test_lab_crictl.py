@@ -7,11 +7,14 @@ import os
 import subprocess
 import sys
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from etcdtui.lab import paths as places
 from etcdtui.lab import tree
+from etcdtui.lab.hosts.kubelet import Kubelet
+from tests.waiting import until
 
 _HALF = Path(tree.__file__).parent / "files" / "crictl.py"
 _PODS = (("etcd", "openshift-etcd", ("etcdctl", "etcd")), ("kube-scheduler", "kube", ("kube-scheduler",)))
@@ -54,6 +57,7 @@ def ask(words: list[str], *question: str) -> tuple[int, str, str]:
         "ps -q --label io.kubernetes.container.name=etc",
         "ps -q --label io.kubernetes.container.name",
         "ps -q --label io.kubernetes.pod.name=etcd --label io.kubernetes.container.name=etcd",
+        "ps -q --label io.kubernetes.pod.namespace=kube --label io.kubernetes.container.name=etcd",
         "ps -q --name ^etcd$",
         "ps -q --state unknown",
         "ps -q --label",
@@ -71,4 +75,30 @@ def test_the_usual_question_starts_no_python(node: places.Node, tmp_path: Path) 
     text = (node.at(places.BIN) / "crictl").read_text().replace(sys.executable, "/none/python")
     tool.write_text(text)
     asked = "ps -q --state Running --label io.kubernetes.container.name=etcdctl"
+    asked += " --label io.kubernetes.pod.namespace=openshift-etcd"
     assert ask(["/bin/sh", str(tool)], *asked.split()) == (0, "7running\n", "")
+
+
+def test_newest_container_is_listed_first_although_it_is_not_the_member(tmp_path: Path) -> None:
+    plan = places.plan(tmp_path, nodes=1, identity="x", user="root", version="3.5.1")
+    host = plan.nodes[0]
+    tree.write_host(plan, host, "/usr/bin:/bin")
+    kubelet = Kubelet(host, {"PATH": "/usr/bin:/bin"}, Mock())
+
+    def list_ids() -> list[str]:
+        question = "ps -q --label io.kubernetes.container.name=etcd"
+        return ask([str(host.at(places.BIN) / "crictl")], *question.split())[1].split()
+
+    def start_pod(name: str, namespace: str) -> str:
+        known = set(list_ids())
+        container = {"name": "etcd", "command": ["sleep", "600"]}
+        pod = {"metadata": {"name": name, "namespace": namespace}, "spec": {"containers": [container]}}
+        host.at(f"{places.MANIFESTS}/{name}.yaml").write_text(json.dumps(pod))
+        return until(lambda: set(list_ids()) - known).pop()
+
+    kubelet.start()
+    try:
+        member, hosted = start_pod("etcd", "openshift-etcd"), start_pod("hosted", "hosted")
+        assert list_ids() == [hosted, member]
+    finally:
+        kubelet.close()

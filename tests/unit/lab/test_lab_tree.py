@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import stat
 import subprocess
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -16,6 +17,7 @@ from etcdtui.lab import yaml_file as yamlfile
 from etcdtui.lab.hosts import manifests, pod
 from etcdtui.lab.hosts.certificates import Authority
 from etcdtui.lab.paths import Node, Plan
+from etcdtui.lab.releases import ERAS
 
 
 @pytest.fixture(scope="module")
@@ -98,6 +100,16 @@ def test_the_manifest_becomes_paths_of_this_machine(node: Node) -> None:
 def test_the_restore_pod_writes_beside_the_data_it_moved_away(plan: Plan, node: Node) -> None:
     read = pod.parse(yamlfile.dump(manifests.restore_pod(plan, node, 7)), node.root)
     assert f"{node.root}/var/lib/etcd-backup/snapshot.db" in read.containers[0].command[-1]
+
+
+@pytest.mark.parametrize(
+    ("release", "containers"), [("4.16", [["etcd"]]), ("4.19", 2 * [["etcd", "etcd-readyz"]])]
+)
+def test_restore_pods_have_the_containers_of_their_release(
+    plan: Plan, node: Node, release: str, containers: list[list[str]]
+) -> None:
+    pods = manifests.restore_pods(replace(plan, era=ERAS[release]), node, 7).values()
+    assert [[c["name"] for c in restore_pod["spec"]["containers"]] for restore_pod in pods] == containers
 
 
 def test_no_placeholder_is_left(node: Node) -> None:

@@ -130,3 +130,8 @@ def test_audit_script_counts_recent_requests_and_passes_on_no_body(tmp_path):
         ("Jane Doe", "list", Resource("secrets"), 4, 2.0),
         ("sync", "update", Resource("secrets"), 1, 0.5),
     ]
+
+
+def test_other_processes_are_kept_when_etcd_is_not_found():
+    load, _ = parse_load(COUNTERS.replace("etcd 40 20 8192 1000 60 etcd\n", "").encode(), "m1")
+    assert load.etcd is None and "pod ci/build-1" in [process.owner for process in load.others]

@@ -7,10 +7,12 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.errors import NotAllowed
+from etcdtui.etcd import commands
 from etcdtui.procedures import registry
 from etcdtui.procedures.journal.reader import SCHEMA
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import KINDS
+from etcdtui.procedures.member import leadership
 from etcdtui.procedures.reports.run_text import in_full
 from etcdtui.refusals import Refusal
 from tests.support.records import read_released_headers, record_plan
@@ -97,3 +99,16 @@ def test_step_added_later_is_left_out_of_an_older_run(restore):
     later = {step.key for step in registry.rebuild(restore).steps if step.added_later}
     older = replace(restore, steps=tuple(step for step in restore.steps if step.key not in later))
     assert later and later.isdisjoint(step.key for step in registry.resume(older).steps)
+
+
+def test_recorded_etcdctl_command_resumes_without_the_script_that_finds_other_pods():
+    released_script = (
+        'for name in etcdctl etcd; do id=$("$0" ps -q --state Running --label '
+        '"io.kubernetes.container.name=$name" | head -n 1); [ -z "$id" ] || exec "$0" exec "$id" "$@"; done; '
+        'echo "no container of etcd runs here" >&2; exit 1'
+    )
+    argv = commands.move_leader(commands.ClientAccess(container="4f2a").lasting, 2, "https://m1:2379")
+    released_argv = (*argv[:4], released_script, *argv[5:])
+    decision = leadership.LeadershipDecision(1, "m1", leadership.Move(2, "m2", "m1", released_argv))
+    plan = leadership.build("leader-1", "prod", decision)
+    assert [step.argv for step in registry.resume(record_plan(plan)).steps] == [argv]

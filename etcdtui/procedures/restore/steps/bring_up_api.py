@@ -6,6 +6,7 @@ from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.openshift.api_objects import NODES
 from etcdtui.openshift.api_ready import parse_ready, ready_script
+from etcdtui.openshift.containers import ETCD_POD_FILTER
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Goal, LocalWork, Reporter, Step, StepContext
@@ -44,7 +45,8 @@ def etcd_step(decided: RestoreDecision) -> Step:
             restored(decided),
             ETCD_WITHIN,
             usual_seconds=60.0,
-            alternatives=f"Keep waiting, or read its log on {host} (sudo crictl ps -a, sudo crictl logs ID). "
+            alternatives=f"Keep waiting, or read its log on {host} (sudo crictl ps -a {ETCD_POD_FILTER}, "
+            "sudo crictl logs ID). "
             f"To undo the restore: stop here, then {WriteKey.UNDO_RESTORE}.",
         ),
         estimate=60.0,

@@ -1,0 +1,40 @@
+"""A host whose crictl is the lab's, with the containers that a test names."""
+
+import json
+import subprocess
+from dataclasses import asdict
+
+from etcdtui.lab import paths, tree
+from etcdtui.lab.hosts.kubelet import ContainerState
+from etcdtui.openshift.paths import Layout
+
+
+class ContainerHost:
+    def __init__(self, directory, monkeypatch):
+        plan = paths.plan(directory, nodes=1, identity="x", user="root", version="3.5.1")
+        self.node = plan.nodes[0]
+        directory.mkdir(exist_ok=True)
+        system_path, link_programs = tree.system_path(plan)  # without this machine's etcdctl
+        link_programs()
+        tree.write_host(plan, self.node, system_path)
+        self.layout = Layout(root=str(self.node.root), sudo=())
+        self.containers = []
+        tools = directory / "tools"
+        tools.mkdir()
+        (tools / "crictl").symlink_to(self.node.at(f"{paths.BIN}/crictl"))
+        monkeypatch.setenv("PATH", f"{tools}:{system_path}")
+        monkeypatch.setenv("LAB_SUDO", "yes")
+
+    def start(self, namespace, pod, name, **fields):
+        """Add a running container, which is then the newest. Returns its ID."""
+        container_id = f"{len(self.containers) + 1:x}c".ljust(64, "0")
+        container = ContainerState(container_id, name, pod, namespace, "image", "running", **fields)
+        self.containers.insert(0, container)
+        lines = (f"{c.id} {c.state} {c.name} {c.pod} {c.namespace}\n" for c in self.containers)
+        self.node.at(paths.CONTAINERS).write_text("".join(lines))
+        state = {"containers": [asdict(container) for container in self.containers]}
+        self.node.at(paths.KUBELET_STATE).write_text(json.dumps(state))
+        return container_id
+
+    def run(self, argv):
+        return subprocess.run(argv, capture_output=True, text=True, check=False).stdout

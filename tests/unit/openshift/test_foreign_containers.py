@@ -1,0 +1,111 @@
+"""Host scripts beside another pod whose containers have the names of the member's."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from etcdtui.etcd import commands
+from etcdtui.openshift.host import host_scripts, repair_scripts
+from etcdtui.openshift.host.host_load import build_load_script
+from etcdtui.openshift.host.probe_scripts import member_script
+from etcdtui.shell import script
+from tests.support.containers import ContainerHost
+
+MEMBER = ("openshift-etcd", "etcd-master-0")
+HOSTED = ("hosted", "etcd-0")
+needs_proc = pytest.mark.skipif(not Path("/proc/self/schedstat").exists(), reason="no such /proc here")
+
+
+@pytest.fixture
+def host(tmp_path, monkeypatch):
+    return ContainerHost(tmp_path, monkeypatch)
+
+
+@pytest.fixture
+def start_process(tmp_path):
+    """Starts a process named etcd that holds a file open, and returns its ID."""
+    processes = []
+
+    def start(file):
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.touch()
+        code = f"open('/proc/self/comm', 'w').write('etcd'); f = open({str(file)!r}); print(); input()"
+        argv = [sys.executable, "-uc", code]
+        processes.append(subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        processes[-1].stdout.readline()
+        return processes[-1].pid
+
+    yield start
+    for process in processes:
+        process.communicate(b"\n")
+
+
+@pytest.mark.parametrize(
+    "build_script",
+    [host_scripts.access_script, repair_scripts.state_script, lambda layout: member_script(layout, 60)],
+    ids=["access", "repair", "diagnosis"],
+)
+def test_script_reports_only_the_container_of_the_member(host, build_script):
+    member = host.start(*MEMBER, "etcd")
+    host.start(*HOSTED, "etcd")
+    host.start(*HOSTED, "etcdctl")
+    lines = host.run(build_script(host.layout)).splitlines()
+    assert [line for line in lines if line.startswith("container ")] == [f"container {member}"]
+
+
+def test_etcdctl_container_of_another_pod_is_not_reported_as_a_client(host):
+    host.start(*HOSTED, "etcdctl")
+    assert "etcdctl container" not in host.run(host_scripts.look_script(host.layout)).splitlines()
+    host.start(*MEMBER, "etcdctl")
+    assert "etcdctl container" in host.run(host_scripts.look_script(host.layout)).splitlines()
+
+
+def test_replacement_does_not_wait_for_the_etcd_of_another_pod(host):
+    argv = ("sh", "-c", script("replace/etcd_state"), "state", *(f"{host.node.root}/{n}/x" for n in "abcd"))
+    host.start(*HOSTED, "etcd")
+    assert host.run(argv).split() == ["state", "end"]
+    host.start(*MEMBER, "etcd")
+    assert host.run(argv).split() == ["state", "running", "end"]
+
+
+@pytest.mark.parametrize(
+    "build_command",
+    [
+        lambda layout: commands.member_remove(commands.ClientAccess(container="old", sudo=()).lasting, 5),
+        host_scripts.article_health,
+    ],
+    ids=["member remove", "endpoint health"],
+)
+def test_etcdctl_runs_in_the_pod_of_the_member(host, tmp_path, build_command):
+    etcdctl = tmp_path / "image" / "etcdctl"
+    etcdctl.parent.mkdir()
+    etcdctl.write_text('#!/bin/sh\necho "$POD"')
+    etcdctl.chmod(0o755)
+    Path(host.layout.etcd_env).parent.mkdir(parents=True)
+    Path(host.layout.etcd_env).touch()
+    host.start(*MEMBER, "etcdctl", env={"POD": "member"})
+    host.start(*HOSTED, "etcdctl", env={"POD": "hosted"})
+    assert host.run(build_command(host.layout)) == "member\n"
+
+
+def read_measured_pids(host):
+    lines = host.run(build_load_script(host.layout, 0, 60)).splitlines()
+    return [int(line.split()[1]) for line in lines if line.startswith("etcd ")]
+
+
+@needs_proc
+def test_load_is_that_of_the_process_with_the_database_although_crictl_is_silent(
+    host, tmp_path, start_process
+):
+    start_process(tmp_path / "proxy")
+    member = start_process(host.node.at("/var/lib/etcd/member/snap/db"))
+    start_process(tmp_path / "hosted/member/snap/db")
+    assert read_measured_pids(host) == [member]
+
+
+@needs_proc
+def test_load_of_another_etcd_is_not_measured_while_the_member_is_down(host, tmp_path, start_process):
+    host.start(*HOSTED, "etcd", pid=start_process(tmp_path / "hosted/member/snap/db"))
+    assert read_measured_pids(host) == []
