@@ -172,8 +172,8 @@ DRILLS: tuple[Drill, ...] = (
         goal=WHOLE,
         hurt=(Do("machine-api-off"), Do("destroy-node", M3)),
         causes={M3: (Cause.NODE_DOWN, Cause.MACHINE_GONE)},
-        cure="Remove the member first (X). Then the technician installs the spare machine as masternode3 "
-        "(build-node masternode3), and its certificate requests are approved (:csr).",
+        cure="Remove the member and its Node first (X). Then the technician installs the spare machine as "
+        "masternode3 (build-node masternode3), and its certificate requests are approved (:csr).",
         dangers=_REPLACING,
         down=frozenset({M3}),
         lost=frozenset({M3}),
@@ -245,7 +245,7 @@ DRILLS: tuple[Drill, ...] = (
         hurt=(Do("destroy-node", M2), Do("destroy-node", M3)),
         causes={M1: (Cause.NO_QUORUM,), **dict.fromkeys((M2, M3), (Cause.NODE_DOWN, Cause.MACHINE_GONE))},
         cure="Two of three members were lost for good, so none could be removed or added. Restore the "
-        "cluster on masternode1 (R), then rebuild both nodes (build-node).",
+        "cluster on masternode1 (R), delete both old Nodes (delete-node), then rebuild them (build-node).",
         dangers={
             Danger.DATA_LOST: "a restore takes the cluster back to its backup: choose the newest",
             Danger.UNVERIFIED: _UNVERIFIED,
@@ -254,7 +254,7 @@ DRILLS: tuple[Drill, ...] = (
         down=frozenset({M2, M3}),
         lost=frozenset({M2, M3}),
         needs=frozenset({"restore", "quorum-restore"}),
-        hands=frozenset({"build-node", "approve-csrs"}),
+        hands=frozenset({"delete-node", "build-node", "approve-csrs"}),
         backup=True,
     ),
     Drill(

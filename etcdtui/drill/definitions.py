@@ -69,6 +69,7 @@ HANDS: Mapping[str, str] = {
     "clock-right": "set the clock of a host right",
     "right-cert": "renew etcd's certificates on a host",
     "fast": "find and stop what slows the disk of a host",
+    "delete-node": "delete the Node of a lost host (oc delete node)",
     "build-node": "install a new host of that name on empty disks",
     "approve-csrs": "approve every certificate request that waits",
     "scale-down": "stop the controllers of a namespace, named in place of NODE",

@@ -222,6 +222,8 @@ def by_a_restore(play: Played) -> None:
 def by_a_restore_and_new_masters(play: Played) -> None:
     by_a_restore(play)
     for name in (M2, M3):
+        with suppress(NotAllowed):  # the restore has deleted it
+            play.scene.hand(f"delete-node {name}")
         play.scene.hand(f"build-node {name}")
 
     def joined() -> bool:

@@ -76,7 +76,7 @@ def destroy_node(lab: Supervisor, host: Host) -> str:
 
 @action("build-node", On.NAME)
 def build_node(lab: Supervisor, name: str) -> str:
-    """Build a node with an empty disk, of a destroyed one's name or a new one; its CSRs will follow."""
+    """Build a node with an empty disk, of a new name or, after delete-node, an old one; its CSRs follow."""
     host = lab.machines.build(name)
     return f"{name} is built, with SSH on port {host.node.ssh}."
 

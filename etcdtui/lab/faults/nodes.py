@@ -70,6 +70,16 @@ def uncordon(lab: Supervisor, host: Host) -> str:
     return f"{host.node.name} is not cordoned."
 
 
+@action("delete-node", On.NAME)
+def delete_node(lab: Supervisor, name: str) -> str:
+    """Delete a Node from the API, as oc delete node does; its host is not touched."""
+    try:
+        lab.store.delete(NODES, name)
+    except ApiRefusal as exc:
+        raise NotAllowed(f"The API has no node {name}.") from exc
+    return f"The node {name} is deleted."
+
+
 @action("pool-rollout", On.HOST)
 def pool_rollout(lab: Supervisor, host: Host) -> str:
     """Let the machine-config operator roll out to the masters; it is draining this one."""

@@ -33,7 +33,10 @@ class Power(enum.Enum):
 
 @dataclass(slots=True)
 class Host:
-    """A host. ``registered`` and ``serving``: its kubelet has its client and its serving certificate."""
+    """A host. ``registered`` and ``serving``: its kubelet has its client and its serving certificate.
+
+    ``new_install``: this installation has not created a Node yet, so one of its name is a former host's.
+    """
 
     node: Node
     kubelet: Kubelet
@@ -42,6 +45,7 @@ class Host:
     power: Power = Power.ON
     registered: bool = True
     serving: bool = True
+    new_install: bool = False
     since: str = field(default_factory=now)  # of the last change
     moment: float = field(default_factory=time.monotonic)  # the same as monotonic time
     hole: Hole | None = None
@@ -194,6 +198,7 @@ class Fleet:
             tree.write_host(self._plan, node, self._path)
             host = self._host(node)
             host.registered = host.serving = False
+            host.new_install = True
             self._hosts[node.name] = host
             self._bring_up(host)
             self.changed()

@@ -28,6 +28,7 @@ from etcdtui.lab.paths import Node
 _INSTALLER = ("installer", "installer")  # pod and container
 POLL = 0.2
 BACKOFF = (1.0, 2.0, 4.0, 8.0, 10.0)
+_STARTED = "kubelet-started"  # a mark that systemctl leaves, too
 _SETTLED = 20.0  # a container that ran this long is restarted without a delay
 
 
@@ -100,8 +101,20 @@ class Kubelet:
 
     def start(self) -> None:
         """Start following the manifests."""
-        self._stopped.unlink(missing_ok=True)
+        self._start_unit()
         self._thread.start()
+
+    def _start_unit(self) -> None:
+        self._stopped.unlink(missing_ok=True)
+        self._stopped.with_name(_STARTED).touch()
+
+    def consume_start(self) -> bool:
+        """Whether the unit was started or restarted since the last call."""
+        try:
+            self._stopped.with_name(_STARTED).unlink()
+        except FileNotFoundError:
+            return False
+        return True
 
     def close(self) -> None:
         """Stop all containers."""
@@ -119,7 +132,7 @@ class Kubelet:
                 self._stopped.touch()
                 self._stop_process(self._run.pod.grace if self._run else 0)
             else:
-                self._stopped.unlink(missing_ok=True)
+                self._start_unit()
             if self._run is not None:
                 self._run.next_start, self._run.failures = 0.0, 0
             self._sync()

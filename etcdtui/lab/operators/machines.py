@@ -196,7 +196,9 @@ class Machines:
         name = f"masternode{int(number[1]) + 1}" if number else ""
         host = self._fleet.find(name)
         taken = name in self._store.names(NODES) or (host is not None and host.power is not Power.DESTROYED)
-        if name and not taken:
+        # Its old Machine still has it, and takes host and Node of that name along when it goes.
+        claimed = any(known.node == name for known in self._machines.values())
+        if name and not taken and not claimed:
             return name
         numbers = [int(re.sub(r"\D", "", known)) for known in self._addresses]
         return f"masternode{max(numbers) + 1}"

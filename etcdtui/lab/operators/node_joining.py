@@ -1,4 +1,8 @@
-"""Lets a new host join as a node: its kubelet requests certificates, and waits for their approval."""
+"""Lets a new host join as a node: its kubelet requests certificates, and waits for their approval.
+
+A kubelet creates its Node only when it starts. A new installation that finds the Node of a former host never
+becomes Ready, because OVN-Kubernetes refuses its chassis ID there.
+"""
 
 from __future__ import annotations
 
@@ -32,8 +36,17 @@ class Joining:
     def step(self) -> None:
         """Advance every kubelet that lacks a certificate by one step."""
         for host in self._fleet.hosts:
-            if host.power is Power.ON and not host.ready:
+            if host.power is not Power.ON:
+                continue
+            if host.kubelet.consume_start() and host.registered:
+                self._register(host)
+            if not host.ready:
                 self._step(host)
+
+    def _register(self, host: Host) -> None:
+        if self._store.find(NODES, host.node.name) is None:
+            register(self._store, host.node.name)
+            host.new_install = False
 
     def _step(self, host: Host) -> None:
         name = host.node.name
@@ -59,10 +72,12 @@ class Joining:
 
     def _joined(self, host: Host) -> None:
         if host.registered:
+            if host.new_install:
+                return
             host.serving = True
             del self._asked[host.node.name]
         else:
-            register(self._store, host.node.name)
+            self._register(host)
             host.registered = True
             self._ask(host)
         host.mark()
