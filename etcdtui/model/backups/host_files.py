@@ -14,6 +14,9 @@ from etcdtui.model.backups.time_taken import OUR_CLOCK, HostClock, Moment, taken
 DIRTY: Final = "__POSSIBLY_DIRTY__"
 """Mark in the file names of a backup taken with --force."""
 
+PRE_RESTORE_PREFIX: Final = "before-restore-"
+"""Start of the name of the directory in which a restore saves the state before it."""
+
 _PACKED = re.compile(r"\.db\.(?:gz|zip|zst|xz|bz2)\Z")
 _NAME = re.compile(
     r"^(?P<kind>snapshot|static_kuberesources)_(?P<stamp>\d{4}-\d\d-\d\d_\d{6})"

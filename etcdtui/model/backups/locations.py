@@ -7,13 +7,14 @@ for each backup (``folder_name``), in stores below the cluster's name.
 
 from __future__ import annotations
 
+import posixpath
 from dataclasses import dataclass, field
 from enum import StrEnum
 from functools import cached_property
 from typing import Final
 
 from etcdtui.model.backups.file_names import AGE
-from etcdtui.model.backups.host_files import BackupSet, FoundFile
+from etcdtui.model.backups.host_files import PRE_RESTORE_PREFIX, BackupSet, FoundFile
 from etcdtui.model.backups.manifest import File, Manifest
 from etcdtui.model.backups.origin import RunningCluster, identify
 from etcdtui.model.backups.time_taken import Moment, age_of
@@ -188,6 +189,12 @@ class Backup:
     def database_copy(self) -> bool:
         """Whether it was made from a copy of etcd's database file instead of a snapshot."""
         return self.manifest is not None and any(c.name == ADDED_DIGEST for c in self.manifest.checks)
+
+    @cached_property
+    def pre_restore(self) -> bool:
+        """Whether a restore took it of the state before. It is forced, and so always marked as dirty."""
+        directories = (copy.set.directory for copy in self.copies if copy.place.is_host)
+        return any(posixpath.basename(path).startswith(PRE_RESTORE_PREFIX) for path in directories)
 
     @property
     def failed_rehearsal(self) -> Check | None:

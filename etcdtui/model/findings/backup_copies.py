@@ -187,7 +187,7 @@ def _faults(
 
 @lru_cache(maxsize=16)
 def _dirty(backups: IdentityKey[tuple[Backup, ...]]) -> tuple[Backup, ...]:
-    return tuple(backup for backup in backups.value if backup.dirty)
+    return tuple(backup for backup in backups.value if backup.dirty and not backup.pre_restore)
 
 
 def _lack(placed: BackupCopy) -> str:

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from etcdtui.model.advice.risks import Acceptance
 from etcdtui.model.backups.file_names import folder_name
+from etcdtui.model.backups.host_files import PRE_RESTORE_PREFIX
 from etcdtui.model.backups.manifest import File
 from etcdtui.openshift import releases
 from etcdtui.openshift.paths import Layout
@@ -233,7 +234,7 @@ class RestoreDecision(RestoreTargets):
         """On the host of the fresh backup: its folder."""
         masters = (self.recovery, *self.others)
         layout = next((m for m in masters if m.host == self.fresh.host), self.recovery).layout
-        return f"{layout.at(layout.backups)}/before-restore-{self.stamp}"
+        return f"{layout.at(layout.backups)}/{PRE_RESTORE_PREFIX}{self.stamp}"
 
     @property
     def folder(self) -> str:

@@ -144,6 +144,8 @@ def _warnings(view: ClusterView, backup: Backup) -> Iterator[Paragraph]:
         yield warn(f"It is of another cluster than {clean(view.name, 60)}: never restore it here.", Role.BAD)
     if backup.database_copy:
         yield warn(f"It is a copy of etcd's database file: {UNPROVEN}.")
+    elif backup.pre_restore:
+        yield warn("A restore took it of the state before, without checking the operators.", Role.PLAIN)
     elif backup.dirty:
         yield warn("The script marked it as possibly dirty: pods were changing while it was taken.")
     if backup.complete and all(copy.place.on_cluster for copy in backup.copies):

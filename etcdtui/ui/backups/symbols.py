@@ -54,9 +54,12 @@ def verdict(backup: Backup, foreign: bool | None) -> Span:
         return _incomplete(backup.copies[0])
     if foreign:
         return "▲ other cluster", Role.WARN
+    words, role = ("✓ verified", Role.GOOD) if backup.proven else unproven(backup)
+    if backup.pre_restore:
+        return (words, role) if role is Role.BAD else ("– pre-restore", Role.MUTED)
     if backup.dirty:
         return "▲ inconsistent?", Role.WARN
-    return ("✓ verified", Role.GOOD) if backup.proven else unproven(backup)
+    return words, role
 
 
 def _incomplete(copy: BackupCopy) -> Span:

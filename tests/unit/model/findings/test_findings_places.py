@@ -16,9 +16,11 @@ from etcdtui.model.backups.verification import Check, Outcome
 from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.findings.all_rules import find
+from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
+from etcdtui.ui.backups.symbols import verdict
 from tests.unit.model.backups.test_places import ELSEWHERE, GOOD, M1, NEXUS, SIZE, manifest, placed, view_of
 from tests.views import NOW, healthy, host
 
@@ -182,6 +184,23 @@ def test_backups_taken_by_force_are_told() -> None:
     dirty = placed(HERE, stamp=stamp(2), mark="__POSSIBLY_DIRTY__")
     finding = one(view_of(dirty, proven(HERE, 3)), "dirty")
     assert "may be inconsistent" in finding.sentence and f"{stamp(2)} (here)" in finding.evidence
+
+
+def test_safety_backup_of_a_restore_is_labelled_and_causes_no_finding() -> None:
+    def view_forced_backup(directory: str) -> ClusterView:
+        forced = placed(M1, stamp=stamp(2), mark="__POSSIBLY_DIRTY__")
+        files = tuple(replace(file, directory=directory) for file in forced.set.files)
+        hosts, _ = on_host(replace(forced, set=replace(forced.set, files=files)))
+        return view_of(proven(HERE, 3), hosts=hosts)
+
+    def find_codes(view: ClusterView) -> set[Code]:
+        return {finding.code for finding in find(view, judge(view))}
+
+    by_hand = view_forced_backup("/home/core/backup")
+    by_restore = view_forced_backup("/home/core/backup/before-restore-20260921-143000")
+    assert Code.BACKUP_DIRTY in find_codes(by_hand)
+    assert find_codes(by_restore) == find_codes(by_hand) - {Code.BACKUP_DIRTY}
+    assert verdict(by_restore.known_backups[0], foreign=None)[0] == "– pre-restore"
 
 
 def test_where_only_hosts_are_known_all_is_as_before() -> None:
