@@ -25,8 +25,8 @@ from etcdtui.text import listed
 PATIENCE = {"etcd": 120.0, "kube-apiserver": 300.0}
 """Seconds for the kubelet to end the containers: etcdctl takes half a minute, the API server two."""
 OTHERS = 90.0
-USUAL = {"etcd": 10.0, "etcdctl": 40.0, "kube-apiserver": 150.0}
-"""Usual seconds until a container has ended."""
+USUAL = {"etcd": 40.0, "etcdctl": 40.0, "kube-apiserver": 150.0}
+"""Usual seconds until a container has ended. etcd took about 30 on a busy host."""
 USUAL_OTHERS = 40.0
 ESTIMATE = {"etcd": 35.0, "kube-apiserver": 130.0}
 """Seconds to stop a pod, including the kubelet's delay."""

@@ -27,7 +27,7 @@ def sight(place: Place, said: str, quiet: float = 0.0) -> JobStatus:
 def test_a_wait_that_is_as_long_as_usual_is_no_alarm(place: Place) -> None:
     found = sight(place, f"{BEGAN}{'.' * 8}")
     assert (
-        found.sentence == ("It waits for the container etcd to stop, 8 s so far; usually up to 10 s.")
+        found.sentence == ("It waits for the container etcd to stop, 8 s so far; usually up to 40 s.")
         and not found.alarm
     )
 
@@ -36,7 +36,7 @@ def test_a_longer_one_says_what_runs_what_crictl_says_and_the_ways_out(place: Pl
     place.runs("etcd")
     place.one.at("/etc/kubernetes/manifests/etcd-pod.yaml").unlink()
     found = sight(place, f"{BEGAN}{'.' * 45}")
-    assert "waited 45 s for the container etcd to stop, usually it is up to 10 s" in found.alarm
+    assert "waited 45 s for the container etcd to stop, usually it is up to 40 s" in found.alarm
     assert "it still runs (crictl: 0123456789abcdef Running etcd)" in found.alarm
     assert "sudo crictl stop ID" in found.alarm
     assert found.about == "etcd" and "etcd-pod.yaml" not in found.alarm
