@@ -9,13 +9,20 @@ from typing import Any
 
 from etcdtui.errors import NotFound, Unreachable
 from etcdtui.etcd.commands import ClientAccess
-from etcdtui.model.cluster.platform import Condition, NodeFacts, OperatorWord, PodFacts
+from etcdtui.model.cluster.platform import (
+    OPERATORS,
+    Condition,
+    NodeFacts,
+    OperatorFacts,
+    OperatorWord,
+    PodFacts,
+)
 from etcdtui.model.cluster.probe import HostSeen, Port, Probe, Try
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.members import Member, MemberList
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
-from etcdtui.openshift.api_objects import ETCD, VERSION
+from etcdtui.openshift.api_objects import ETCD, NODES, VERSION
 from etcdtui.openshift.machines import MACHINE_SETS, MACHINES
 from etcdtui.openshift.operators import SECRETS
 from etcdtui.openshift.quorum_guard import GUARD
@@ -64,6 +71,7 @@ class FakeApi:
 
     objects: dict[str, dict[str, Any]] = field(default_factory=dict)
     wrote: list[tuple[str, str]] = field(default_factory=list)
+    tried: list[str] = field(default_factory=list)  # names of objects that were deleted in a dry run
     silent: int = 0  # number of calls without a response
     on_write: Callable[[str, str], None] = lambda verb, path: None
 
@@ -72,6 +80,7 @@ class FakeApi:
         made = cls({ETCD: {"spec": {}}, VERSION: {"status": {"desired": {"version": version}}}})
         for name in SECRET_NAMES:
             made.objects[f"{SECRETS}/{name}"] = {"metadata": {"name": name, "uid": f"uid-{name}"}}
+        made.objects[f"{NODES}/masternode3"] = make_dead_node("masternode3")
         for number in range(3) if machines else ():
             made.objects[f"{MACHINES}/prod-master-{number}"] = machine(number)
         if sets:
@@ -126,8 +135,13 @@ class FakeApi:
         self._wrote("put", whole)
         return self.objects[whole]
 
-    def delete(self, path: str, body: Mapping[str, Any] | None = None) -> dict[str, Any]:
+    def delete(
+        self, path: str, body: Mapping[str, Any] | None = None, *, dry: bool = False
+    ) -> dict[str, Any]:
         self._answer()
+        if dry:
+            self.tried.append(path.rpartition("/")[2])
+            return {}
         found = self.objects.pop(path)
         assert body and body["preconditions"]["uid"] == found["metadata"]["uid"]
         self._wrote("delete", path)
@@ -140,6 +154,14 @@ class FakeApi:
     @property
     def guard_off(self) -> bool:
         return bool((self.objects[ETCD]["spec"].get("unsupportedConfigOverrides") or {}).get(GUARD))
+
+
+def make_dead_node(name: str) -> dict[str, Any]:
+    labels = {"node-role.kubernetes.io/control-plane": ""}
+    return {
+        "metadata": {"name": name, "uid": f"uid-{name}", "labels": labels},
+        "status": {"conditions": [{"type": "Ready", "status": "Unknown"}]},
+    }
 
 
 def machine(number: int) -> dict[str, Any]:
@@ -300,6 +322,7 @@ class Situation(FakeWorld):
         facts = api(
             nodes=tuple(NodeFacts(n, "192.168.50.1", True) for n in names),
             pods=tuple(PodFacts(f"etcd-{n}", n, 4, 4, "Running") for n in names),
+            operators=tuple(OperatorFacts(name, True, False, False) for name in OPERATORS),
             word=OperatorWord(3, 3, "3 members are available", NOW),
             conditions=(Condition("NodeInstallerProgressing", "False", "AllNodesAtLatestRevision"),),
         )

@@ -62,6 +62,7 @@ def test_an_object_that_is_not_the_one_that_was_meant_stays(watch: Watched) -> N
     with pytest.raises(Conflict, match="it is not what it was"):
         api.delete(path, {"preconditions": {"uid": "another"}})
     api.delete(path, dry=True)
+    api.delete(path, {"preconditions": {"uid": uid}}, dry=True)
     assert api.get(path)["metadata"]["uid"] == uid
     with pytest.raises(NotFound, match="has no secret/etcd-peer-nobody"):
         api.delete(operators.secret_path("etcd-peer-nobody"))

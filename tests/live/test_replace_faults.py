@@ -83,7 +83,7 @@ def test_the_api_is_down_in_the_middle(cluster: Watched, tmp_path: Path) -> None
     )
     deeds = {("remove", StepState.DONE): writing, ("scale", StepState.VERIFYING): watching}
     guided = walked(cluster, tmp_path, deeds)
-    said = [e.text for e in guided.events if isinstance(e, Output) and e.step == "secrets"]
+    said = [e.text for e in guided.events if isinstance(e, Output) and e.step == "old node"]
     assert any("Waiting for the API; nothing is lost by that." in line for line in said), said
     assert any("The API does not answer; waiting for it." in why for why in guided.awaited)
 

@@ -245,6 +245,10 @@ class _Api:
     def get_list(self, path: str) -> list[dict[str, Any]]:
         return []
 
+    def delete(self, path: str, *, dry: bool) -> dict[str, Any]:
+        assert dry, "a plan changes nothing"
+        return {}
+
 
 def _make_runner(name: str) -> FakeRunner:
     runner = FakeRunner(name)

@@ -265,6 +265,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             return
         resource, name, part = _route(path, self.server.owner.world.plan.era)
         world, dry = self._world(), query.get("dryRun") == "All"
+        if self.command == "DELETE" and isinstance(body, dict):
+            dry = body.get("dryRun") == ["All"]  # as in the real server, a body replaces the query
         if resource.kind == "Pod" and self._pod(world, path, name, body, dry=dry):
             return
         if self.command == "POST" and not name:

@@ -74,6 +74,13 @@ def others_well(world: StepContext, decided: ReplaceDecision) -> CheckResult:
         return CheckResult(False, "The other members are not known now. Try again.", code=Refusal.STALE_DATA)
     failed = [r for r in rows if not r.member.learner and not r.votes]
     unwell = [r.member.label for r in failed if r.member.id not in decided.ailing]
+    if unwell and _rolls_out_after_removal(world.view(), decided):
+        return CheckResult(
+            False,
+            f"{listed(unwell)} is not healthy now, and the etcd operator is restarting the members in turn. "
+            f"Try again in a few minutes. If it does not return: {name_diagnosis('its row')}.",
+            code=Refusal.ROLLOUT_RUNNING,
+        )
     if unwell:
         return CheckResult(
             False,
@@ -82,6 +89,18 @@ def others_well(world: StepContext, decided: ReplaceDecision) -> CheckResult:
             code=Refusal.QUORUM_AT_RISK,
         )
     return CheckResult(True, "All other members are healthy.")
+
+
+def _rolls_out_after_removal(view: ClusterView, decision: ReplaceDecision) -> bool:
+    """By the API's last answer, however old: with two members, each restart takes the API down."""
+    facts = view.api.value
+    rollout = facts.condition("NodeInstallerProgressing") if facts else None
+    return rollout is not None and rollout.status == "True" and judge(view).member(decision.target.id) is None
+
+
+def advise_abandoning() -> str:
+    guard = WriteKey.QUORUM_GUARD
+    return f"Stop, abandon this run ({WriteKey.ABANDON}), and turn the quorum guard on ({guard})."
 
 
 def identity(decided: ReplaceDecision, view: ClusterView) -> CheckResult:
@@ -159,7 +178,7 @@ def removed(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     view = world.view()
     member_list, old = view.members.value, view.members.age(world.now())
     if member_list is None or old is None or old > STALE or not judge(view).quorum.present:
-        return CheckResult(False, "The member list is not known for sure now.")
+        return CheckResult(False, "The member list is not known for sure now. Try again when quorum is back.")
     if any(m.id == decided.target.id for m in member_list.members):
         return CheckResult(False, f"{decided.name} ({decided.target.hex_id}) is still in the member list.")
     if decided.cluster_id and member_list.cluster_id and member_list.cluster_id != decided.cluster_id:

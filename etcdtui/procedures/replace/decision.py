@@ -48,7 +48,8 @@ class Platform:
     """Facts from the API at planning time. ``operator`` False: no operator adds members, the procedure does.
 
     ``overrides`` is the operator's previous ``unsupportedConfigOverrides``, ``secrets`` maps names to UIDs,
-    ``successor`` is the new Machine in full.
+    ``successor`` is the new Machine in full. ``node_uid`` is the old Node's, empty if none is to be deleted;
+    older records have None, and delete it only after the new host has joined.
     """
 
     operator: bool = False
@@ -61,6 +62,7 @@ class Platform:
     machine: str = ""  # the old Machine
     machine_uid: str = ""
     successor: Mapping[str, Any] = field(default_factory=dict)
+    node_uid: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,6 +103,11 @@ class ReplaceDecision:
     def only_removed(self) -> bool:
         """Whether the member is removed without a replacement: no guard, secrets or host involved."""
         return self.case in {Case.SURPLUS, Case.UNSTARTED, Case.FORMER}
+
+    @property
+    def gets_new_node(self) -> bool:
+        """Whether a new host joins OpenShift in its place."""
+        return self.platform.operator and self.platform.rebuild is not MachineReplacement.STAYS
 
     @property
     def before(self) -> tuple[Member, ...]:

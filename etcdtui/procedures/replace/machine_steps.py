@@ -8,9 +8,7 @@ from dataclasses import replace
 from etcdtui.errors import NotFound
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
-from etcdtui.model.write_keys import WriteKey
 from etcdtui.openshift import oc_command as oc
-from etcdtui.openshift.api_objects import NODES, parse_nodes
 from etcdtui.openshift.machines import MACHINES, as_yaml, path
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.deferred import deferred, precheck
@@ -26,8 +24,8 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
-from etcdtui.procedures.replace import csr_steps
-from etcdtui.procedures.replace.checks import only_watched, removed
+from etcdtui.procedures.replace import csr_steps, node_steps
+from etcdtui.procedures.replace.checks import advise_abandoning, only_watched, removed
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
 from etcdtui.procedures.replace.operator_steps import MEMBER, delete_exactly, uid_of, unless
 from etcdtui.procedures.states import GateKind
@@ -56,7 +54,7 @@ def steps(decided: ReplaceDecision) -> tuple[Step, ...]:
         _registers(decided),
         csr_steps.step(decided, "csr serving", "Approve the host's serving certificate"),
         _joined(decided),
-        *((_old_node(decided),) if how is MachineReplacement.BY_HAND else ()),
+        *(node_steps.build_late_deletion(decided) if how is MachineReplacement.BY_HAND else ()),
     )
     phase = "Rebuild the host, let it join" if how is MachineReplacement.BY_HAND else "Let the new host join"
     return (*made, *(replace(step, phase=phase) for step in joining))
@@ -64,7 +62,7 @@ def steps(decided: ReplaceDecision) -> tuple[Step, ...]:
 
 def late_requests(decided: ReplaceDecision) -> tuple[Step, ...]:
     """Another approval step: a kubelet may be Ready before it requests its serving certificate."""
-    if decided.platform.rebuild is MachineReplacement.STAYS or not decided.platform.operator:
+    if not decided.gets_new_node:
         return ()
     return (replace(csr_steps.step(decided, "csr late", "Approve late certificate requests"), phase=MEMBER),)
 
@@ -143,14 +141,14 @@ def _still_its_machine(world: StepContext, decided: ReplaceDecision) -> CheckRes
     if node and node != decided.target.name:
         return CheckResult(
             False,
-            f"The machine {name} is that of {node} now, not of {decided.name}. {_advise_abandoning()}",
+            f"The machine {name} is that of {node} now, not of {decided.name}. {advise_abandoning()}",
             code=Refusal.OTHER_HOST,
         )
     listing = world.view().members.value
     if listing and any(m.name == decided.target.name for m in listing.members):
         return CheckResult(
             False,
-            f"{decided.name} is a member again: its machine is not deleted. {_advise_abandoning()}",
+            f"{decided.name} is a member again: its machine is not deleted. {advise_abandoning()}",
             code=Refusal.NOTHING_TO_DO,
         )
     return CheckResult(True, f"{name} is the machine of {decided.name}.")
@@ -247,40 +245,6 @@ def _awaited(key: str, title: str, why: str, verify: Check) -> Step:
     )
 
 
-def _old_node(decided: ReplaceDecision) -> Step:
-    """Deletion of the old node, which otherwise stays if there is no Machine
-    and the new host has another name."""
-    name = decided.target.name
-    node = f"{NODES}/{name}"
-
-    def gone(world: StepContext) -> CheckResult:
-        present = next((n for n in parse_nodes(world.objects().get_list(NODES)) if n.name == name), None)
-        if present is None:
-            return CheckResult(True, f"There is no node {name} any more.")
-        if present.ready:
-            return CheckResult(True, f"The node {name} is Ready: it stays.")
-        return CheckResult(False, f"The node {name} is still there, and not Ready.")
-
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        api = patiently(report, world.objects)
-        uid = patiently(report, lambda: uid_of(api, node))
-        if not patiently(report, lambda: gone(world)).allowed:
-            delete_exactly(api, node, uid, report)
-        return patiently(report, lambda: gone(world))
-
-    gate = Gate(GateKind.CONFIRM, prompt=f"Delete the old node {name} from the cluster?", action="Delete")
-    return Step(
-        key="old node",
-        title=f"Delete the old node {name}",
-        why="If the new host has another name, every rollout waits for the old node.",
-        action=LocalWork(work, argv=oc.command("delete", node)),
-        gate=gate,
-        ask=unless(gone, gate),
-        already_done=gone,
-        changes=(Change(f"the node {name} is deleted from the cluster"),),
-    )
-
-
 def _instructions(decided: ReplaceDecision) -> str:
     node = decided.target.name
     if not decided.platform.operator:
@@ -290,7 +254,7 @@ def _instructions(decided: ReplaceDecision) -> str:
         )
     return (
         f"Boot a new host with the control plane's ignition, as {node} was built, on empty disks (BMC, PXE "
-        "or ISO). The old host must not start again with its old disk."
+        "or ISO). Power the old host off first: it must not start again with its old disk."
     )
 
 
@@ -306,7 +270,15 @@ def _asks_or_ready(world: StepContext, decided: ReplaceDecision) -> CheckResult:
 
 @deferred
 def _node_ready(world: StepContext, decided: ReplaceDecision) -> CheckResult:
-    return node_state(decided, world.view())
+    view = world.view()
+    state = node_state(decided, view)
+    facts = view.api.current(view.now, FRESH_API)
+    if not state.allowed or facts is None or decided.platform.node_uid is None:
+        return state
+    # The old host may have registered its node again before it was powered off.
+    other_names = [node.name for node in facts.nodes if node.name != decided.target.name]
+    obstacle = node_steps.describe_dead_nodes(facts, other_names)
+    return CheckResult(False, f"{state.reason} {obstacle}") if obstacle else state
 
 
 def node_state(decided: ReplaceDecision, view: ClusterView) -> CheckResult:
@@ -328,10 +300,21 @@ def node_state(decided: ReplaceDecision, view: ClusterView) -> CheckResult:
     late = next((n for n in sorted(new, key=lambda n: n.name == decided.target.name) if not n.ready), None)
     if late is not None:
         why = f" ({clean(late.reason, 80)})" if late.reason else ""
-        return CheckResult(False, f"The node {late.name} is not Ready yet{why}.")
+        advice = _advise_on_unready_node(decided, late.name)
+        return CheckResult(False, f"The node {late.name} is not Ready yet{why}.{advice}")
+    if decided.platform.rebuild is MachineReplacement.BY_HAND:
+        return CheckResult(
+            False,
+            "There is no new node yet. If the new host already ran when the old node was deleted, restart "
+            "its kubelet.",
+        )
     return CheckResult(False, "There is no new node yet.")
 
 
-def _advise_abandoning() -> str:
-    guard = WriteKey.QUORUM_GUARD
-    return f"Stop, abandon this run ({WriteKey.ABANDON}), and turn the quorum guard on ({guard})."
+def _advise_on_unready_node(decision: ReplaceDecision, name: str) -> str:
+    if decision.platform.rebuild is not MachineReplacement.BY_HAND or name != decision.target.name:
+        return ""
+    return (
+        " A node that is older than its rebuilt host stays so. In that case delete it, then restart the "
+        f"host's kubelet: oc delete node {name}"
+    )

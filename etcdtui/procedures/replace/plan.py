@@ -17,7 +17,7 @@ from etcdtui.model.advice.member_removal import refuses_additions
 from etcdtui.model.cluster.etcd_versions import parse
 from etcdtui.model.cluster.health import MemberHealth, judge
 from etcdtui.model.cluster.surplus_member import surplus
-from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.model.members import Member
 from etcdtui.procedures.backup import plan as backup
 from etcdtui.procedures.backup.decision import BackupDecision
@@ -34,7 +34,14 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.move_aside import data_leaves
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.replace import backup_steps, checks, machine_steps, operator_steps, rejoin_steps
+from etcdtui.procedures.replace import (
+    backup_steps,
+    checks,
+    machine_steps,
+    node_steps,
+    operator_steps,
+    rejoin_steps,
+)
 from etcdtui.procedures.replace.decision import (
     Case,
     Command,
@@ -100,9 +107,13 @@ def plan(
         *unoffered,
     )
     made = build(procedure_id, view.name, Replacement(all_of_them, offered), reasons)
+    warnings = (
+        _warning([d.name for d in all_of_them], [judged, *others]),
+        _describe_other_dead_nodes(view, all_of_them),
+    )
     return replace(
         made,
-        warning=_warning([d.name for d in all_of_them], [judged, *others]),
+        warning=" ".join(filter(None, warnings)),
         instead=judged.instead,
         summary=summary(view, all_of_them, bool(offered)),
     )
@@ -116,6 +127,14 @@ def _warning(names: Sequence[str], judgements: Sequence[Judgement]) -> str:
     (_, first), *rest = against
     also = f" Also diagnose {listed([name for name, _ in rest])} first (enter on its row)." if rest else ""
     return f"{first}{also}"
+
+
+def _describe_other_dead_nodes(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> str:
+    """Nodes that this plan leaves in place, although the operator would wait for them."""
+    facts, first = view.api.current(view.now, FRESH_API), decisions[0]
+    if facts is None or first.only_removed or not first.platform.operator:
+        return ""
+    return node_steps.describe_dead_nodes(facts, [decision.target.name for decision in decisions])
 
 
 def _chosen(
@@ -273,9 +292,16 @@ def build(procedure_id: str, cluster: str, decided: Replacement, reasons: tuple[
             OUT,
         ),
         *(step for n, d in enumerate(all_of_them[1:], 1) for step in _named(n, d, _out(d), OUT)),
+        # All of them before any new member: its rollout would wait for the next one's dead node.
+        *(
+            step
+            for n, d in enumerate(all_of_them)
+            for step in _named(n, d, node_steps.build_early_deletion(d), NODES_OUT)
+        ),
         *(step for n, d in enumerate(all_of_them) for step in _named(n, d, _in(d), IN)),
         *((operator_steps.guard_on(first.platform.overrides),) if guard else ()),
         *rejoin_steps.health_steps(last),
+        *node_steps.build_static_pods_check(all_of_them),
         report_step(all_of_them),
     )
     verb = "Remove" if first.only_removed else "Replace"
@@ -292,6 +318,7 @@ def _numbered(key: str, number: int) -> str:
 
 
 OUT, IN = "Remove {}", "Add a new member for {}"  # phases when several members are replaced
+NODES_OUT = "Delete the old nodes"
 
 
 def _named(number: int, decided: ReplaceDecision, steps: Iterable[Step], phase: str) -> tuple[Step, ...]:

@@ -6,13 +6,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from etcdtui.errors import EtcdTuiError, Forbidden, NotAllowed, NotFound
+from etcdtui.errors import EtcdTuiError, Forbidden, Invalid, NotAllowed, NotFound
 from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.view import FRESH, FRESH_API, ClusterView
 from etcdtui.model.diagnosis.replaced_machine import stranger
 from etcdtui.model.members import Member
+from etcdtui.openshift import machines as machine_api
 from etcdtui.openshift import quorum_guard as guard
-from etcdtui.openshift.api_objects import ETCD, VERSION, parse_version
+from etcdtui.openshift.api_objects import ETCD, NODES, VERSION, parse_version
 from etcdtui.openshift.csrs import V1
 from etcdtui.openshift.machines import MACHINE_SETS, MACHINES, is_bare_metal, of_node, set_active, successor
 from etcdtui.openshift.operators import secret_names, secret_path
@@ -73,7 +74,7 @@ def look(
     api: KubernetesApi | None, view: ClusterView, target: Member, case: Case, taken: Sequence[str] = ()
 ) -> Platform:
     """``api`` is None if none is configured; ``taken`` are names of machines that this procedure creates
-    earlier. Raises NotAllowed if the API does not answer."""
+    earlier. Raises NotAllowed if the API does not answer, or would refuse a later step."""
     if api is None:
         return Platform(
             rebuild=MachineReplacement.STAYS if case is Case.CRASHING else MachineReplacement.BY_HAND
@@ -82,6 +83,13 @@ def look(
         return _look(api, target, case, taken)
     except NotAllowed:
         raise
+    except (Forbidden, Invalid) as exc:
+        advice = exc.hint if isinstance(exc, Forbidden) else ""
+        raise NotAllowed(
+            f"Cannot replace {target.label} with this login. {exc.message} Nothing was changed.",
+            advice or "Log in as a user who may do that. On a managed cluster, ask its provider's support.",
+            code=Refusal.NO_ACCESS,
+        ) from exc
     except EtcdTuiError as exc:
         raise NotAllowed(
             f"The API must be asked before {target.label} can be replaced: quorum guard, secrets and machine "
@@ -110,7 +118,29 @@ def _look(api: KubernetesApi, target: Member, case: Case, taken: Sequence[str]) 
         secrets=secrets,
         csrs=era.csrs or V1,
     )
-    return base if case is Case.CRASHING else _machine(api, base, target, taken)
+    if case is Case.CRASHING:
+        return base
+    node_path = f"{NODES}/{target.name}"
+    node = _object(api, node_path)
+    platform = _machine(api, replace(base, node_uid=_uid(node) if node else ""), target, taken)
+    if platform.machine:
+        _try_deletion(api, machine_api.path(platform.machine))
+    if node:
+        _try_deletion(api, node_path)
+    return platform
+
+
+def _try_deletion(api: KubernetesApi, path: str) -> None:
+    """Delete in a dry run, because an access review does not see admission webhooks, such as those of ROSA.
+    Raises Forbidden or Invalid."""
+    try:
+        api.delete(path, dry=True)
+    except NotFound:
+        return
+    except Invalid as exc:
+        # An old webhook may reject the dry run itself, which says nothing about the deletion.
+        if "does not support dry run" not in exc.message:
+            raise
 
 
 def _secrets(api: KubernetesApi, node: str) -> dict[str, str]:
@@ -147,7 +177,7 @@ def _object(api: KubernetesApi, path: str) -> dict[str, Any] | None:
 def _list(api: KubernetesApi, path: str) -> Sequence[dict[str, Any]]:
     try:
         return api.get_list(path)
-    except (NotFound, Forbidden):
+    except NotFound:
         return ()
 
 

@@ -218,6 +218,9 @@ class Api:
         """Delete the object; finalizers may delay it. ``body`` holds DeleteOptions: with
         ``preconditions.uid`` a new object of the same name is kept, which is a Conflict."""
         options = {"kind": "DeleteOptions", "apiVersion": "v1", **body} if body else None
+        if options and dry:
+            # With a body the server ignores the query, and would delete for real.
+            options["dryRun"] = ["All"]
         return self._write("DELETE", Request("delete", path, timeout, options, dry))
 
     def get_list(

@@ -88,7 +88,14 @@ REMOVAL = {
     "remove": (*MAY_GO, break_etcdctl_host),
 }
 OPERATOR = dict.fromkeys(("guard off", "secrets"), (fail_second_member,))
-LOST_MACHINE = REMOVAL | OPERATOR | {"machine old": (swap_cluster, reassign_machine, rejoin_member)}
+LOST_MACHINE = (
+    REMOVAL
+    | OPERATOR
+    | {
+        "old node": (swap_cluster, rejoin_member),
+        "machine old": (swap_cluster, reassign_machine, rejoin_member),
+    }
+)
 CRASHING = (
     REMOVAL
     | OPERATOR

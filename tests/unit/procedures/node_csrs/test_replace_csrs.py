@@ -96,7 +96,6 @@ def test_the_new_host_is_let_in_and_the_stranger_is_not(tmp_path: Path) -> None:
     assert "csr-ours" in str(question.gate) and "masternode3" in str(question.gate)
     assert "intruder" not in str(question)
     assert world.api_.objects[f"{V1}/csr-ours"]["metadata"]["resourceVersion"] == "7"
-    assert not [q for q in human.questions if q.step == "old node"]
 
 
 def test_nothing_is_approved_without_a_yes(tmp_path: Path) -> None:
@@ -116,14 +115,6 @@ def test_a_host_that_was_built_under_another_name_is_let_in_after_a_look(tmp_pat
     world = Metal()
     world.lets_in(4)
     world.rebuilt = lambda: asked(world.api_, "csr-other", "masternode4")  # type: ignore[method-assign]
-    world.api_.objects[f"{NODES}/masternode3"] = {
-        "metadata": {
-            "name": "masternode3",
-            "uid": "uid-3",
-            "labels": {"node-role.kubernetes.io/control-plane": ""},
-        },
-        "status": {"conditions": [{"type": "Ready", "status": "Unknown"}]},
-    }
     human = guided(world)
     finished, _ = run(world.plan(), Journal(tmp_path), world=world, human=human)
     assert finished.ending is Ending.DONE, finished.sentence

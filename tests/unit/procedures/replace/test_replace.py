@@ -55,14 +55,15 @@ def test_a_machine_that_is_gone(tmp_path: Path) -> None:
     assert finished.ending is Ending.DONE, finished.sentence
     assert steps_done(human) == [
         "state",
-        *("right one", "guard off", "remove", "secrets"),
+        *("right one", "guard off", "remove", "old node", "secrets"),
         *("machine old", "machine shown", "machine new"),
         *("host", "csr client", "registers", "csr serving", "node"),
-        *("scale", "csr late", "guard on", "whole", "hash"),
+        *("scale", "csr late", "guard on", "whole", "hash", "static pods"),
         "report",
     ]
     assert verbs(world) == ["remove"]
     assert [w for w in world.api_.wrote if w[0] != "patch"] == [
+        ("delete", "masternode3"),
         ("delete", "etcd-peer-masternode3"),
         ("delete", "etcd-serving-masternode3"),
         ("delete", "etcd-serving-metrics-masternode3"),

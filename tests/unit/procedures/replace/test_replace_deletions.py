@@ -10,7 +10,7 @@ from etcdtui.openshift.machines import MACHINES
 from etcdtui.openshift.operators import SECRETS
 from etcdtui.procedures.journal.writer import Journal
 from tests.procedures import QUICK, procedure, run
-from tests.replacing import SECRET_NAMES, FakeApi, Situation
+from tests.replacing import SECRET_NAMES
 from tests.support.prechecks.replacement import ReplaceLostMachine, reassign_machine, rejoin_member
 from tests.support.prechecks.scene import confirm_after
 
@@ -43,11 +43,7 @@ def test_secret_is_kept_when_it_was_issued_again_at_the_gate(tmp_path):
 
 @pytest.mark.parametrize(("ready", "deleted"), [("True", []), ("False", ["masternode3"])])
 def test_old_node_is_deleted_unless_it_became_ready_at_the_gate(ready, deleted, tmp_path):
-    world = Situation(objects=FakeApi.openshift(machines=False))
-    condition = {"type": "Ready", "status": "Unknown"}
-    world.api_.objects[f"{NODES}/masternode3"] = {
-        "metadata": {"name": "masternode3", "uid": "3", "labels": {"node-role.kubernetes.io/master": ""}},
-        "status": {"conditions": [condition]},
-    }
-    step = world.plan().step("old node")
-    assert list_deleted_after(lambda: condition.update(status=ready), step, world, tmp_path) == deleted
+    scene = ReplaceLostMachine().advance_to("old node")
+    (condition,) = scene.world.api_.objects[f"{NODES}/masternode3"]["status"]["conditions"]
+    names = list_deleted_after(lambda: condition.update(status=ready), scene.step, scene.world, tmp_path)
+    assert names == deleted

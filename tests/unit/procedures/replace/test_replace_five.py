@@ -14,6 +14,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.members import MemberList
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
+from etcdtui.openshift.api_objects import NODES
 from etcdtui.openshift.machines import MACHINES
 from etcdtui.openshift.operators import SECRETS
 from etcdtui.procedures.engine.events import StepChanged
@@ -22,7 +23,7 @@ from etcdtui.procedures.registry import resume
 from etcdtui.procedures.replace import guard_debt as debts
 from etcdtui.procedures.states import Ending, StepState
 from tests.procedures import CutJournal, Killed, run
-from tests.replacing import FakeApi, Situation, Willing, machine, reply
+from tests.replacing import FakeApi, Situation, Willing, machine, make_dead_node, reply
 from tests.views import NOW, api, endpoint, gone, healthy, host, member, status
 
 pytestmark = pytest.mark.long
@@ -60,11 +61,14 @@ class Five(Situation):
     def __init__(self) -> None:
         super().__init__(two_down())
         self.api_.objects = {k: v for k, v in self.api_.objects.items() if not k.startswith(SECRETS)}
+        del self.api_.objects[f"{NODES}/masternode3"]
         for number in (3, 4):
+            self.api_.objects[f"{NODES}/{NAMES[number]}"] = make_dead_node(NAMES[number])
             self.api_.objects[f"{MACHINES}/prod-master-{number}"] = machine(number)
 
     def joined(self, number: int) -> None:
         assert not {FOUR, FIVE} & {m.id for m in self.members}, "nobody is added while one is not well"
+        assert not self.api_.get_list(NODES), "the installer waits for a dead node"
         made = member(number, id=0xB0 + number)
         self.set_members([*self.members, made])
         told = Reading(status(number, member_id=made.id), NOW - 0.5)
@@ -106,7 +110,8 @@ def test_both_leave_before_one_comes_and_the_second_only_after_the_first(tmp_pat
     assert made.step("scale 2").title == "Wait for the new member (masternode5)"
     keys = [step.key for step in made.steps]
     assert len(set(keys)) == len(keys)
-    order = ["remove", "right one 2", "remove 2", "machine new", "scale", "machine new 2", "scale 2", "whole"]
+    order = ["remove", "right one 2", "remove 2", "old node", "old node 2"]
+    order += ["machine new", "scale", "machine new 2", "scale 2", "whole"]
     assert [key for key in keys if key in order] == order
     finished, _ = run(made, Journal(tmp_path), world=world, human=human)
     assert finished.ending is Ending.DONE, finished.sentence

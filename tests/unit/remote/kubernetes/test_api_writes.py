@@ -152,6 +152,11 @@ def test_delete_alone_and_only_that_very_object(api: Api, server: Server) -> Non
     }
 
 
+def test_dry_deletion_with_options_says_so_in_its_body(api: Api, server: Server) -> None:
+    api.delete(SECRET, {"preconditions": {"uid": "u-1"}}, dry=True)
+    assert server.seen[0][3]["dryRun"] == ["All"]
+
+
 def test_a_trial_says_so_to_the_server(api: Api, server: Server, log: CommandLog) -> None:
     api.patch(ETCD, GUARD_OFF, dry=True)
     assert urlsplit(server.seen[0][1]).query == "dryRun=All"

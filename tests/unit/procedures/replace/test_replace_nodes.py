@@ -1,0 +1,178 @@
+"""The old Node in a replacement: when it is deleted, when it is kept, and what waits for it."""
+
+from dataclasses import replace
+
+import pytest
+
+from etcdtui.errors import Forbidden, Invalid, NotAllowed
+from etcdtui.model.cluster.platform import OPERATORS, Condition, NodeFacts, OperatorFacts
+from etcdtui.openshift.api_objects import NODES
+from etcdtui.openshift.machines import MACHINE_SETS, MACHINES
+from etcdtui.procedures.engine.procedure import WARNING
+from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.registry import resume
+from etcdtui.procedures.states import Ending
+from etcdtui.refusals import Refusal
+from tests.procedures import procedure, run
+from tests.replacing import FakeApi, Situation, Willing, one_down
+from tests.support.prechecks.replacement import ReplaceLostMachine
+from tests.support.prechecks.scene import fail_second_member
+from tests.support.records import record_plan
+
+OLD_NODE = f"{NODES}/masternode3"
+DELETION = "oc delete node masternode3"
+
+
+def list_keys(plan):
+    return [step.key for step in plan.steps]
+
+
+def change_facts(cluster, **changes):
+    reading = cluster.shown.api
+    cluster.shown = replace(cluster.shown, api=replace(reading, value=replace(reading.value, **changes)))
+
+
+def add_unready_node(cluster, name):
+    change_facts(cluster, nodes=(*cluster.shown.api.value.nodes, NodeFacts(name, "", False)))
+
+
+@pytest.mark.parametrize("platform", [{}, {"sets": True}, {"machines": False}], ids=str)
+def test_node_is_deleted_once_between_removal_and_secrets(platform):
+    keys = list_keys(Situation(objects=FakeApi.openshift(**platform)).plan())
+    assert keys[keys.index("guard off") :][:4] == ["guard off", "remove", "old node", "secrets"]
+    assert keys.count("old node") == 1
+
+
+def test_node_of_a_host_that_stays_is_not_touched():
+    cluster = Situation(one_down(crashing=True))
+    assert {"old node", "static pods"}.isdisjoint(list_keys(cluster.plan()))
+    assert cluster.api_.tried == []
+
+
+def test_node_that_is_already_deleted_gets_no_step():
+    cluster = Situation(objects=FakeApi.openshift(machines=False))
+    del cluster.api_.objects[OLD_NODE]
+    assert "old node" not in list_keys(cluster.plan())
+
+
+def test_new_node_of_the_old_name_is_kept_while_it_is_not_ready(tmp_path):
+    scene = ReplaceLostMachine().advance_to("old node")
+    scene.world.api_.objects[OLD_NODE]["metadata"]["uid"] = "of-the-rebuilt-host"
+    finished, _ = run(procedure(scene.step), Journal(tmp_path), world=scene.world, human=Willing())
+    assert finished.ending is Ending.DONE and OLD_NODE in scene.world.api_.objects
+
+
+def test_node_that_is_ready_again_stays_with_a_warning_against_rebuilding_under_it():
+    cluster = Situation(objects=FakeApi.openshift(machines=False))
+    step = cluster.plan().step("old node")
+    cluster.api_.objects[OLD_NODE]["status"]["conditions"][0]["status"] = "True"
+    result = step.already_done(cluster)
+    assert result.allowed and DELETION in result.facts[WARNING]
+
+
+@pytest.mark.parametrize("machines", [True, False])
+def test_older_record_resumes_with_its_own_steps(machines):
+    record = record_plan(Situation(objects=FakeApi.openshift(machines=machines)).plan())
+    del record.parameters["members"][0]["platform"]["node_uid"]
+    deletion = next(step for step in record.steps if step.key == "old node")
+    steps = [step for step in record.steps if step.key not in ("old node", "static pods")]
+    if not machines:
+        steps.insert([step.key for step in steps].index("scale"), deletion)
+    older = replace(record, steps=tuple(steps))
+    assert list_keys(resume(older)) == list_keys(older)
+
+
+def test_wait_for_a_host_under_its_old_node_names_the_deletion():
+    cluster = Situation(objects=FakeApi.openshift(machines=False))
+    result = cluster.plan().step("node").verify.check(cluster)
+    assert not result.allowed and DELETION in result.reason
+
+
+def test_wait_for_the_new_node_goes_on_while_the_old_one_is_registered_again():
+    cluster = Situation(objects=FakeApi.openshift(machines=False))
+    check = cluster.plan().step("node").verify.check
+    cluster.joined(4)
+    assert check(cluster).allowed
+    add_unready_node(cluster, "masternode3")
+    assert not check(cluster).allowed and DELETION in check(cluster).reason
+
+
+def test_plan_warns_of_a_dead_node_that_it_does_not_replace():
+    cluster = Situation()
+    assert "oc delete node" not in cluster.plan().warning
+    add_unready_node(cluster, "masternode9")
+    assert cluster.plan().warning.endswith("oc delete node masternode9")
+
+
+@pytest.mark.parametrize(
+    ("progressing", "code"), [("True", Refusal.ROLLOUT_RUNNING), ("False", Refusal.QUORUM_AT_RISK)]
+)
+def test_member_that_the_operator_restarts_after_the_deletion_is_waited_for(progressing, code, tmp_path):
+    scene = ReplaceLostMachine().advance_to("secrets")
+    change_facts(scene.world, conditions=(Condition("NodeInstallerProgressing", progressing, ""),))
+    fail_second_member(scene)
+    finished, started = scene.run_step(tmp_path)
+    assert (finished.code, started) == (code, False)
+
+
+@pytest.mark.parametrize(
+    ("changes", "passes", "warns"),
+    [
+        ({}, True, False),
+        ({"progressing": True}, False, False),
+        ({"available": False}, False, False),
+        ({"degraded": True, "message": "Missing operand on node masternode3"}, False, False),
+        ({"degraded": True, "message": "Missing operand on node masternode1"}, True, True),
+        ({"name": "unreadable"}, True, True),
+    ],
+)
+def test_last_wait_covers_the_scheduler_on_the_rebuilt_host(changes, passes, warns):
+    cluster = Situation()
+    check = cluster.plan().step("static pods").verify.check
+    cluster.joined(3)
+    *others, scheduler = (OperatorFacts(name, True, False, False) for name in OPERATORS)
+    change_facts(cluster, operators=(*others, replace(scheduler, **changes)))
+    result = check(cluster)
+    assert (result.allowed, WARNING in result.facts) == (passes, warns)
+
+
+def fail_at(cluster, verb, failing_path, error):
+    call = getattr(cluster.api_, verb)
+
+    def fail(path, **options):
+        if path == failing_path:
+            raise error
+        return call(path, **options)
+
+    setattr(cluster.api_, verb, fail)
+
+
+def test_plan_tries_both_deletions_and_writes_nothing():
+    cluster = Situation()
+    cluster.plan()
+    assert (cluster.api_.tried, cluster.api_.wrote) == (["prod-master-2", "masternode3"], [])
+
+
+@pytest.mark.parametrize("error", [Forbidden, Invalid])
+@pytest.mark.parametrize("path", [f"{MACHINES}/prod-master-2", OLD_NODE])
+def test_plan_is_refused_when_a_webhook_denies_a_deletion(path, error):
+    cluster = Situation()
+    fail_at(cluster, "delete", path, error('admission webhook "managed" denied the request.'))
+    with pytest.raises(NotAllowed) as refusal:
+        cluster.plan()
+    assert refusal.value.code is Refusal.NO_ACCESS and refusal.value.hint
+
+
+def test_plan_is_made_when_a_webhook_cannot_do_a_dry_run():
+    cluster = Situation()
+    fail_at(cluster, "delete", OLD_NODE, Invalid('admission webhook "old" does not support dry run.'))
+    assert "old node" in list_keys(cluster.plan())
+
+
+@pytest.mark.parametrize("path", [MACHINES, MACHINE_SETS])
+def test_plan_is_refused_when_a_list_is_forbidden(path):
+    cluster = Situation(objects=FakeApi.openshift(sets=True))
+    fail_at(cluster, "get_list", path, Forbidden("It may not be listed.", "Ask for the right to list it."))
+    with pytest.raises(NotAllowed) as refusal:
+        cluster.plan()
+    assert (refusal.value.code, refusal.value.hint) == (Refusal.NO_ACCESS, "Ask for the right to list it.")
