@@ -132,7 +132,7 @@ CHANGE = _key("slash", "change", "Other", "Look for something else", show=True, 
 STOP = _key("x", "stop", "Stop", "Stop what is being read in the background", show=True)
 
 RESTORE = [
-    _key("enter", "go_on", "Backup…", "Choose a backup to restore", show=True, shown_as="⏎"),
+    _key("enter", "go_on", "Restore…", "Choose a backup to restore", show=True, shown_as="⏎"),
     _key("c", "deleted", "Recover…", "List what was deleted since the last backup, to recover it", show=True),
     _key("s", "start", "Start…", "Diagnose the member, to start or repair it", show=True),
     _key("X", "replace", "Replace…", "Plan the replacement of the member", show=True),

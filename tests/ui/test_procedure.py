@@ -11,7 +11,7 @@ from driving import Driven, driven
 
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.procedures.engine.events import Event, Finished, Progress, StepChanged, UserAnswer
+from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Step
 from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.ui.widgets.item_list import Listing
@@ -522,10 +522,12 @@ async def test_the_step_at_work_stays_in_sight() -> None:
 async def test_an_end_that_is_too_long_for_its_lines_stands_in_full_on_the_page_of_its_step() -> None:
     async with driven() as it:
         await at_the_gate(it)
-        why = "masternode2 does not answer on its port, and that is said at some length here. " * 7
+        why = "masternode2 does not answer on its port, and that is said at some length here. " * 30
         await it.emit([Finished(Ending.STOPPED, f"{why}Its lock stays on the hosts.")])
-        assert any(line.rstrip().endswith("…") for line in it.text.splitlines()), it.text
+        assert "the details (d) have the rest" in it.text
         await it.press("d")
+        it.app.screen.body.scroll_to(y=20, animate=False)  # type: ignore[attr-defined]
+        await it.settle()
         assert "Its lock stays on the hosts." in " ".join(it.text.split())
 
 
@@ -574,3 +576,58 @@ async def test_what_stopping_does_is_read_to_its_end() -> None:
         await it.emit(fakes.at_work())
         await it.press("c")
         assert "The way back" in it.text and "/the-end" in it.text
+
+
+OPERATOR_REPORT = (
+    "1 of 3 members are healthy; masternode2 is not in the list yet and masternode3 is not in the list yet. "
+    "The operator reports MissingStaticPodControllerDegraded: static pod lifecycle failure - static pod: "
+    "etcd in namespace: openshift-etcd for revision: 7 on node: masternode2 didn't show up, waited: 3m0s. "
+    "The operator reports RevisionControllerDegraded: CheckSafeToScaleCluster found 1 healthy member(s) "
+    "out of the 3 required by the HAScalingStrategy, so the quorum guard is still blocking the next revision."
+)
+LONG_QUESTION = f"After 10 min the result is still missing: {OPERATOR_REPORT} {'Read its log. ' * 15}".strip()
+ALL_CHOICES = (Choice.WAIT, Choice.RETRY, Choice.SKIP, Choice.STOP)
+
+
+@pytest.mark.parametrize(
+    ("events", "texts"),
+    [
+        (
+            [
+                StepChanged("take", StepState.RUNNING),
+                Output("take", "An earlier line.\n" * 30),
+                Progress("take", 9.0, None, OPERATOR_REPORT),
+            ],
+            [OPERATOR_REPORT, "● 2 Take the backup"],
+        ),
+        (
+            [StepChanged("take", StepState.VERIFYING), Progress("take", 9.0, None, OPERATOR_REPORT)],
+            [OPERATOR_REPORT],
+        ),
+        (
+            [StepChanged("take", StepState.WAITING, LONG_QUESTION, ALL_CHOICES)],
+            [LONG_QUESTION, "s Stop here;"],
+        ),
+        (
+            [StepChanged("take", StepState.FAILED, LONG_QUESTION, ALL_CHOICES)],
+            [LONG_QUESTION, "s Stop here;"],
+        ),
+        (
+            [
+                Finished(
+                    Ending.DONE, OPERATOR_REPORT, "1 node is missing", (OPERATOR_REPORT, "Take a backup.")
+                )
+            ],
+            [f"{OPERATOR_REPORT} Next 1 {OPERATOR_REPORT} 2 Take a backup."],
+        ),
+    ],
+    ids=["local work", "goal", "overdue", "failed", "next steps"],
+)
+async def test_long_text_of_a_step_is_readable_whole_at_80x24(events: list[Event], texts: list[str]) -> None:
+    async with driven(size=(80, 24)) as it:
+        await opened(it)
+        await it.press("enter")
+        await it.emit(events)
+        shown = " ".join(it.text.split())
+        assert all(text in shown for text in texts), it.text
+        assert "esc Back" in it.text.splitlines()[-1]

@@ -34,6 +34,7 @@ class Need(StrEnum):
 
     NO = "NO"
     YES = "YES"
+    ONLY_IF = "ONLY IF"  # unreachable hosts decide, and only the user can know whether they return
     UNKNOWN = "NOT KNOWN"
 
 
@@ -84,7 +85,13 @@ class Advice:
 
     @property
     def answer(self) -> str:
-        return f"{self.need.value}. {self.reason}"
+        separator = " " if self.need is Need.ONLY_IF else ". "  # its reason completes the sentence
+        return f"{self.need.value}{separator}{self.reason}"
+
+    @property
+    def recommends_restore(self) -> bool:
+        """Also if hosts may return: the plan has the user confirm that each of them stays off."""
+        return self.need in (Need.YES, Need.ONLY_IF)
 
     @property
     def newest(self) -> Survivor | None:
@@ -185,10 +192,13 @@ def _without_quorum(view: ClusterView, found: QuorumReturn) -> _Answer:
     if found.prospect is Prospect.STOPPED:
         return Need.NO, returns, starts
     rows = found.select(found.prospect, Prospect.DOUBTFUL)
-    names = name_some(rows, found.count_missing(Prospect.DOUBTFUL))
+    missing_votes = found.count_missing(Prospect.DOUBTFUL)
+    names = name_some(rows, missing_votes)
     if found.prospect is Prospect.AWAY:
         back = Alternative(f"Bring back {names}, if you can", "Quorum returns, and no data is lost.")
-        return Need.YES, f"There is no quorum without {names}.", (back, *starts)
+        fatal_losses = len(rows) - missing_votes + 1
+        condition = f"{name_some(rows, fatal_losses)} {'is' if fatal_losses == 1 else 'are'} gone for good."
+        return Need.ONLY_IF, condition, (back, *starts)
     look = Alternative(f"Check etcd on {names}", "Quorum may return without a restore.", *_open(rows))
     seen = get_diagnosis(view, rows[0].member.id)
     if seen is not None and not seen.repairable:

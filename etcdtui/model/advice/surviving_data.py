@@ -122,7 +122,8 @@ class Gap:
     """A backup compared with the newest data.
 
     ``seconds`` and ``revisions``: how far the backup is behind; negative if ahead, None if unknown.
-    ``comparable`` is False for a backup of another cluster, and for an incomplete one.
+    ``comparable`` is False for a backup of another cluster, and for an incomplete one. ``backup_age``
+    in seconds is the one duration that is shown of a loss, here as at the last gate.
     """
 
     stamp: str
@@ -130,16 +131,22 @@ class Gap:
     seconds: float | None = None
     revisions: int | None = None
     comparable: bool = True
+    backup_age: float | None = None
 
     @property
     def loss(self) -> str:
         """Data that restoring this backup would lose, in a few words."""
         if not self.behind:
             return "nothing"
-        ago = age(self.seconds) if self.seconds and self.seconds > 0 else ""
+        ago = self.describe_age()
         if self.revisions is None or skipped(self.revisions):
             return f"all writes of the last {ago}" if ago else "an unknown number of writes"
         return f"{in_revisions(self.revisions)}{f' ({ago})' if ago else ''}"
+
+    def describe_age(self) -> str:
+        """The backup's age, if the data is known to have been written after it; else empty."""
+        is_older = self.seconds is not None and self.seconds > 0
+        return age(self.backup_age) if is_older and self.backup_age is not None else ""
 
     @property
     def behind(self) -> bool:
@@ -169,7 +176,7 @@ def gap(backup: Backup, newest: Survivor | None, *, foreign: bool | None, now: f
             seconds = None  # of two histories: a later time does not show that the backup has every write
     elif backup.revision is not None and position is not None:
         revisions = position.revision - backup.revision
-    result = Gap(backup.stamp, "", seconds, revisions)
+    result = Gap(backup.stamp, "", seconds, revisions, backup_age=backup.age(now))
     if revisions is not None and revisions < 0:
         text = f"{first} is {in_revisions(-revisions)} ahead of {newest.name}."
     elif not result.behind:

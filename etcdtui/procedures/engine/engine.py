@@ -24,6 +24,7 @@ from etcdtui.procedures.engine.job_cleanup import tidy
 from etcdtui.procedures.engine.job_follower import Ended, Jobs, failure
 from etcdtui.procedures.engine.locks import Locks
 from etcdtui.procedures.engine.procedure import (
+    FOUND_DONE,
     LEFT,
     NEXT_STEPS,
     ClusterAccess,
@@ -258,6 +259,8 @@ class _StepSequence:
                 f"“{step.title}” was about to run on {step.host} when etcdtui ended. Check if it ran, "
                 "then retry or skip the step.",
             )
+        if already is not None and not past.begun:
+            return replace(already, facts={**already.facts, FOUND_DONE: True})
         return already
 
     def _execute(self, step: Step, past: StepHistory) -> Ended | None:

@@ -22,7 +22,8 @@ class UserAnswer:
 class StepChanged:
     """A step changed state; ``sentence`` gives the reason or the result. ``gate`` is its question, made for
     the present state. ``needless``: it was skipped because nothing was left to do; ``declined``: because the
-    user said no. ``warning``: what of the sentence of a done step must not be overlooked."""
+    user said no. ``warning``: what of the sentence of a done step must not be overlooked. ``found_done``: it
+    counts as done, but this run did nothing for it."""
 
     step: str
     state: StepState
@@ -32,6 +33,7 @@ class StepChanged:
     needless: bool = False
     declined: bool = False
     warning: str = ""
+    found_done: bool = False
 
 
 @dataclass(frozen=True, slots=True)

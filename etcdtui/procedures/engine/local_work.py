@@ -50,7 +50,7 @@ class Worker:
 
     def _progress(self) -> None:
         if self._moved is None and self._said:
-            self._session.progress(self._step, f"its end; seen last: {self._said}")
+            self._session.progress(self._step, self._said)
         else:
             self._session.moved(self._step, self._moved)
 

@@ -7,7 +7,7 @@ the decision from the journal rebuilds the same steps after a crash.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol
 
 from etcdtui.etcd.commands import ClientAccess
@@ -156,7 +156,7 @@ class Gate:
 
     ``prompt`` is the decision in one sentence, ``facts`` are the labelled lines it is based on (Member,
     Quorum, Backup), ``command`` is the essential command, as typed by hand. ``action`` labels the enter key,
-    with a verb or two: Remove.
+    with a verb or two: Remove. A gate that names an age is made by ``keep_ages_current``.
     """
 
     kind: GateKind = GateKind.NONE
@@ -166,6 +166,17 @@ class Gate:
     facts: Labelled = ()
     command: str = ""
     action: str = "Continue"
+    rebuild: Callable[[], Gate] | None = field(default=None, compare=False)
+
+    def refresh(self) -> Gate:
+        """The same question with the ages of this moment."""
+        return self.rebuild() if self.rebuild else self
+
+
+def keep_ages_current(build_gate: Callable[[], Gate]) -> Gate:
+    """A gate whose ages advance while it waits. The screen calls ``build_gate`` at every redraw, so it may
+    read the clock but must not block."""
+    return replace(build_gate(), rebuild=build_gate)
 
 
 @dataclass(frozen=True, slots=True)
@@ -364,6 +375,9 @@ NEXT_STEPS: Final = "next"
 
 LEFT: Final = "left"
 """Fact of a procedure's last step: a clause on what turned out incomplete."""
+
+FOUND_DONE: Final = "found_done"
+"""Fact of any step: its aim was reached before this run did anything for it. It is shown as skipped."""
 
 WARNING: Final = "warning"
 """Fact of any step: what is shown of its sentence even where the rest is not."""

@@ -15,7 +15,7 @@ from etcdtui.model.cluster.lock import REFRESH
 from etcdtui.procedures.engine.answers import Mailbox
 from etcdtui.procedures.engine.events import Event, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.history import RunHistory
-from etcdtui.procedures.engine.procedure import WARNING, Gate, Step
+from etcdtui.procedures.engine.procedure import FOUND_DONE, WARNING, Gate, Step
 from etcdtui.procedures.journal.writer import Record
 from etcdtui.procedures.states import Choice, StepState
 
@@ -109,7 +109,13 @@ class RunSession:
         state = past.state or StepState.TO_COME
         warning = str(past.facts.get(WARNING, ""))
         return StepChanged(
-            step.key, state, past.sentence, needless=needless, declined=declined, warning=warning
+            step.key,
+            state,
+            past.sentence,
+            needless=needless,
+            declined=declined,
+            warning=warning,
+            found_done=past.facts.get(FOUND_DONE) is True,
         )
 
     def tell(self, event: Event) -> None:

@@ -42,6 +42,7 @@ from etcdtui.procedures.repair import nospace_checks as checks
 from etcdtui.procedures.repair.backup_first import backup_first
 from etcdtui.procedures.repair.nospace_gain import add_gain, build_measuring, predict_gain
 from etcdtui.procedures.repair.refusals import refuse_everywhere
+from etcdtui.procedures.replace.backup_steps import describe_reused_backup
 from etcdtui.procedures.states import GateKind
 from etcdtui.refusals import Refusal
 from etcdtui.text import age, grouped, listed, size
@@ -73,6 +74,7 @@ class SpaceDecision:
     backup: BackupDecision | None = None  # offered first
     gain: Labelled = ()  # as predicted, followed by what to delete if it is too little
     measures: bool = False  # planning had no time for it
+    reused_backup: str = ""  # describes a fresh one that makes ``backup`` unnecessary
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,7 +111,7 @@ def plan(view: ClusterView, world: Cluster, *, procedure_id: str, now: float) ->
         turns = defragment.turns_of(view, world, [row.member.id for row in voters])
     except EtcdTuiError as exc:
         raise NotAllowed(f"No host can run etcdctl: {exc.message}", exc.hint, code=Refusal.NO_HOST) from exc
-    decided = replace(decided, turns=turns)
+    decided = replace(decided, turns=turns, reused_backup=describe_reused_backup(view))
     reasons = [f"Revisions below {grouped(decided.revision)} go; every key keeps its present value."]
     try:
         decided = replace(decided, backup=_plan_backup(view, world, procedure_id, now).decided)
@@ -183,7 +185,7 @@ def build(
         *decided.gain,
         ("Alarm", f"{NOSPACE}: nothing can be written"),
         ("Database", f"{size(largest)} on {listed([turn.name for turn in turns])}"),
-        *(lacking or (("Backup", "taken first"),)),
+        *(lacking or (("Backup", decided.reused_backup or "taken first"),)),
         *summarise(risks),
     )
     title = f"End the alarm {NOSPACE} in {cluster}"

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import time
 from dataclasses import replace
 
 from etcdtui.errors import EtcdTuiError
+from etcdtui.model.cluster.backup_inventory import last_proven
 from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.hints import name_command
 from etcdtui.procedures.backup import plan as backup
 from etcdtui.procedures.backup.decision import BackupDecision
@@ -18,12 +21,22 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
-from etcdtui.procedures.replace.checks import fresh_backup
+from etcdtui.procedures.replace.checks import YOUNG_BACKUP, fresh_backup
 from etcdtui.procedures.states import GateKind
+from etcdtui.text import age
 
 BACKUP = "Take a backup"
 REMIND = 300.0  # seconds between reminders of a step that waits for the user
 _PARTS = ("take", "verify", "bring", "prove", "manifest")  # and every "store …"
+
+
+def describe_reused_backup(view: ClusterView) -> str:
+    """For the summary of a plan: the backup that makes a new one unnecessary; empty if there is none."""
+    newest = last_proven(view, off_cluster=True)
+    if newest is None or newest.taken is None or view.now - newest.taken > YOUNG_BACKUP:
+        return ""
+    clock_time = time.strftime("%H:%M", time.localtime(newest.taken))
+    return f"using the one of {clock_time} ({age(view.now - newest.taken)} old)"
 
 
 def steps(procedure_id: str, cluster: str, decided: BackupDecision | None) -> tuple[Step, ...]:
@@ -54,7 +67,7 @@ def _offered(step: Step, offer: str, done: Check | None) -> Step:
         return Gate(GateKind.CONFIRM, prompt=f"{words} {offer}".strip(), optional=True, action="Take it")
 
     gate = Gate(GateKind.CONFIRM, prompt=offer, optional=True, action="Take it")
-    return replace(step, prechecks=(), gate=gate, ask=ask, already_done=done, skippable=True)
+    return replace(step, prechecks=(), gate=gate, ask=ask, skip_if=done, skippable=True)
 
 
 def _refusal(check: Check, world: StepContext) -> str:
@@ -68,7 +81,7 @@ def _refusal(check: Check, world: StepContext) -> str:
 def _only_if_taken(step: Step) -> Step:
     def nothing(world: StepContext) -> CheckResult:
         # An attempt that failed has left its output, too.
-        refused = any(world.fact("take", name) is True for name in ("skipped", "declined"))
+        refused = any(world.fact("take", name) is True for name in ("skipped", "declined", "not_needed"))
         if world.output_of("take") and not refused:
             return CheckResult(False, "A backup was taken.")
         return CheckResult(True, "no backup was taken.")

@@ -19,7 +19,7 @@ from etcdtui.model.hints import name_command, name_diagnosis, pick
 from etcdtui.model.members import Member
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.engine.deferred import deferred, precheck
-from etcdtui.procedures.engine.procedure import ClusterAccess, Gate, Reporter, StepContext
+from etcdtui.procedures.engine.procedure import ClusterAccess, Gate, Reporter, StepContext, keep_ages_current
 from etcdtui.procedures.replace.death_evidence import in_short, signs_of, signs_probed, weigh
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.states import GateKind
@@ -213,8 +213,12 @@ def removed_everywhere(world: StepContext, decided: ReplaceDecision) -> CheckRes
 @deferred
 def ask_name(world: StepContext, decided: ReplaceDecision) -> Gate:
     """Gate for typing the member's name, with the present quorum arithmetic."""
-    target = decided.target
     view = world.view()
+    return keep_ages_current(lambda: _build_removal_gate(decided, view, world.now()))
+
+
+def _build_removal_gate(decided: ReplaceDecision, view: ClusterView, now: float) -> Gate:
+    target = decided.target
     return Gate(
         GateKind.PHRASE,
         decided.phrase,
@@ -223,7 +227,7 @@ def ask_name(world: StepContext, decided: ReplaceDecision) -> Gate:
             ("Member", f"{decided.name} · ID {target.hex_id} · {listed(target.peer_urls)}"),
             ("Down", in_short(signs_of(view, target)) or "checked"),
             ("Quorum", quorum_after(view, target.id)),
-            ("Backup", _newest_backup(view, world.now())),
+            ("Backup", _newest_backup(view, now)),
         ),
         command=f"etcdctl member remove {target.hex_id}",
         action="Remove",

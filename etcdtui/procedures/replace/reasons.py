@@ -10,6 +10,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.members import MemberList
 from etcdtui.procedures.engine.procedure import Labelled
 from etcdtui.procedures.replace import checks
+from etcdtui.procedures.replace.backup_steps import describe_reused_backup
 from etcdtui.procedures.replace.death_evidence import in_one, signs_of
 from etcdtui.procedures.replace.decision import Case, MachineReplacement, ReplaceDecision
 from etcdtui.text import listed
@@ -32,11 +33,12 @@ _HOSTS = {
 
 def summary(view: ClusterView, all_of_them: Sequence[ReplaceDecision], offered: bool) -> Labelled:
     first = all_of_them[0]
+    new_backup = "taken first" if offered else "not possible from here: d on step 2"
     return (
         *(("Member", f"{decided.name}: {_CAUSES[decided.case]}") for decided in all_of_them),
         ("Quorum", checks.quorum_after(view, first.target.id)),
         ("Host", "not touched" if first.only_removed else _HOSTS[first.platform.rebuild]),
-        ("Backup", "taken first" if offered else "not possible from here: d on step 2"),
+        ("Backup", describe_reused_backup(view) or new_backup),
     )
 
 

@@ -7,6 +7,8 @@ import shlex
 import time
 from collections.abc import Iterator
 
+from etcdtui.procedures.engine.history import facts_of
+from etcdtui.procedures.engine.procedure import FOUND_DONE
 from etcdtui.procedures.journal.reader import Entry, RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.text import clean, clean_lines, counted
@@ -74,7 +76,8 @@ def _printed(run: RunRecord, entry: Entry) -> list[str]:
             return [f"{head}gone on with by {clean(entry.text('user'))}@{clean(entry.text('host'))}"]
         case "state":
             sentence = entry.text("sentence")
-            return [f"{head}{entry.text('state')}{': ' + clean(sentence, 1000) if sentence else ''}"]
+            state = "skipped" if facts_of(entry).get(FOUND_DONE) is True else entry.text("state")
+            return [f"{head}{state}{': ' + clean(sentence, 1000) if sentence else ''}"]
         case "answer":
             text = entry.text("text")
             return [f"{head}answered: {entry.text('choice')}{f' “{clean(text)}”' if text else ''}"]

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.advice.restore import Advice, Need, advise, needs_ssh
+from etcdtui.model.advice.restore import Advice, advise, needs_ssh
 from etcdtui.model.advice.surviving_data import best, counts_on
 from etcdtui.model.backups.host_files import join
 from etcdtui.model.cluster.topology import PACEMAKER, keeper
@@ -130,7 +130,7 @@ def make_warning(survey: Survey, decision: RestoreTargets, advice: Advice) -> st
 
 def not_needed(advice: Advice) -> str:
     """Why a restore is not recommended, and the alternative; empty if it is needed."""
-    if advice.need is Need.YES:
+    if advice.recommends_restore:
         return ""
     return " ".join((advice.reason, *(f"{way.title}." for way in advice.ways[:1])))
 

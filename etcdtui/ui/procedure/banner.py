@@ -6,10 +6,8 @@ from etcdtui.procedures.engine.procedure import ManualCommand, ManualTask
 from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
 from etcdtui.text import age, clean
 from etcdtui.ui.procedure.run_state import ShownRun
-from etcdtui.ui.rendering.styled_text import Line, Role, Span, first_of, spread, wrap
+from etcdtui.ui.rendering.styled_text import Line, Role, Span, spread, wrap
 from etcdtui.ui.rendering.symbols import sign_of
-
-MOST = 6  # lines; the details page has longer sentences in full
 
 WHY = {Choice.SKIP: "Why is this step skipped?", Choice.BREAK: "Why is this lock broken?"}
 
@@ -55,29 +53,32 @@ def banner(run: ShownRun, width: int) -> list[Line]:
     """Empty if there is nothing to decide."""
     if run.finished is not None:
         sign, role = sign_of(run.finished)
-        return _cut(((f"{sign} ", role), (clean(run.finished.sentence, 1000), Role.STRONG)), width)
+        return _wrap_sentence(((f"{sign} ", role), (clean(run.finished.sentence, 4000), Role.STRONG)), width)
     if not run.started:
         return _before(run, width)
     step = run.current
     if step is None or not run.choices():
         return []
     record, gate = run.records[step.key], run.gate
-    words = clean(record.sentence or gate.prompt or step.title, 1000)
+    sentence = gate.refresh().prompt if record.sentence in ("", gate.prompt) else record.sentence
+    words = clean(sentence or step.title, 4000)
     if record.state is StepState.FAILED:
-        return _cut((("✗ ", Role.BAD), (words, Role.STRONG)), width)
+        return _wrap_sentence((("✗ ", Role.BAD), (words, Role.STRONG)), width)
     final = gate.kind is GateKind.PHRASE
     asks: Span = ("✗ ", Role.BAD) if final else ("⏸ ", Role.WARN)
-    return _cut((asks, (words, Role.BAD if final else Role.STRONG)), width)
+    return _wrap_sentence((asks, (words, Role.BAD if final else Role.STRONG)), width)
 
 
 def _before(run: ShownRun, width: int) -> list[Line]:
     made = run.procedure
     if run.resumed:
         words = "Interrupted earlier: what is done stays done and is not repeated."
-        return _cut((("⏸ ", Role.WARN), (words, Role.STRONG)), width)
+        return _wrap_sentence((("⏸ ", Role.WARN), (words, Role.STRONG)), width)
     if not made.warning:
         return []
-    lines = _cut((("▲ NOT RECOMMENDED: ", Role.WARN), (clean(made.warning, 1000), Role.WARN)), width)
+    lines = _wrap_sentence(
+        (("▲ NOT RECOMMENDED: ", Role.WARN), (clean(made.warning, 1000), Role.WARN)), width
+    )
     return [*lines, *command_lines(made.instead, width, "y copies it")] if made.instead else lines
 
 
@@ -92,8 +93,8 @@ def command_lines(command: ManualCommand, width: int, more: str = "") -> list[Li
     return [*wrap(left, width, 4), (("    ", Role.PLAIN), *right)]
 
 
-def _cut(line: Line, width: int) -> list[Line]:
-    return first_of(wrap(line, width, 2), MOST, width)
+def _wrap_sentence(line: Line, width: int) -> list[Line]:
+    return wrap(line, width, 2)
 
 
 def by_human(run: ShownRun) -> bool:

@@ -6,13 +6,14 @@ from typing import ClassVar
 
 from textual.binding import BindingType
 
+from etcdtui.procedures.engine.gate_commands import list_confirmed_steps
 from etcdtui.procedures.engine.phases import Phase
 from etcdtui.procedures.engine.procedure import HostJob, Step
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import age, clean
 from etcdtui.ui import bindings as keys
 from etcdtui.ui.page import TextPage
-from etcdtui.ui.procedure.facts import command_of
+from etcdtui.ui.procedure.commands import command_of
 from etcdtui.ui.procedure.run_state import ShownRun
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.rendering.symbols import STEP, WARNED, sign_of
@@ -29,6 +30,8 @@ def details(run: ShownRun, phase: Phase) -> list[Paragraph]:
     if ended is not None and current in phase.steps and ended.sentence != run.records[current.key].sentence:
         sign, role = sign_of(ended)
         out += [Paragraph(((f"{sign} ", role), (clean(ended.sentence, 4000), role)), 2), Paragraph(())]
+    if ended is not None and current in phase.steps and ended.next_steps:
+        out += [*(_labelled("next", clean(words, 1000)) for words in ended.next_steps), Paragraph(())]
     if phase is run.phases[0] and run.procedure.reasons:
         out += [Paragraph(((clean(reason, 1000), Role.PLAIN),), 2) for reason in run.procedure.reasons]
         out.append(Paragraph(()))
@@ -43,6 +46,12 @@ def _step(run: ShownRun, step: Step) -> list[Paragraph]:
     out = [Paragraph(((f"{sign} ", role), (clean(step.title, 200), Role.STRONG)), 2)]
     if record.sentence and not record.checked and record.sentence != step.why:
         out.append(_labelled("result", clean(record.sentence, 4000)))
+    if record.awaiting and run.running:
+        out.append(_labelled("now", clean(record.awaiting, 4000)))
+    if record.gate is not None:
+        out += [
+            _labelled("", clean(f"{label}: {words}", 2000)) for label, words in record.gate.refresh().facts
+        ]
     out.append(_labelled("why", clean(step.why, 2000)))
     if step.host or isinstance(step.action, HostJob):
         job = " (continues if the connection drops)" if isinstance(step.action, HostJob) else ""
@@ -54,6 +63,10 @@ def _step(run: ShownRun, step: Step) -> list[Paragraph]:
         out.append(_labelled("asks", clean(step.gate.prompt) or "enter"))
     elif step.gate.kind is GateKind.PHRASE:
         out.append(_labelled("you type", clean(step.gate.phrase)))
+    if step.action is None and step.gate.kind is not GateKind.NONE:
+        out += [
+            _labelled("starts", _describe_action(one)) for one in list_confirmed_steps(run.procedure, step)
+        ]
     for change in step.changes or ():
         out.append(_labelled("changes", clean(change.clause, 1000)))
         if change.undo:
@@ -65,6 +78,12 @@ def _step(run: ShownRun, step: Step) -> list[Paragraph]:
     if record.output:
         out += [Paragraph(((f"  {'output':<{LABEL}}", Role.MUTED),)), *output(run, step)]
     return out
+
+
+def _describe_action(step: Step) -> str:
+    if not step.argv:
+        return clean(step.title, 200)
+    return clean(f"{step.host or 'where oc runs'}: {command_of(step)}", 8000)
 
 
 def output(run: ShownRun, step: Step) -> list[Paragraph]:

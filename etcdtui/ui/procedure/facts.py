@@ -2,19 +2,17 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 
-from etcdtui.procedures.engine.procedure import Gate, HostJob, Labelled, ManualCommand, Step
+from etcdtui.procedures.engine.procedure import Gate, HostJob, Labelled, ManualTask, Step
 from etcdtui.procedures.states import Choice, GateKind, StepState
 from etcdtui.text import age, clean, command_line, size
 from etcdtui.ui.procedure.banner import WHY, by_human, command_lines
+from etcdtui.ui.procedure.commands import command_of, render_gate_commands
 from etcdtui.ui.procedure.run_state import ShownRun, StepRecord
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, first_of, wrap
 
-MOST = 14  # lines
 LABEL = 9  # width of a label, in cells
-ALL_OF_IT = 3  # lines up to which a long command is shown completely
 BAR = 30  # width of the progress bar, in cells
 SETTLED = (StepState.DONE, StepState.SKIPPED)
 
@@ -29,21 +27,28 @@ CHOICES = {
 STILL = "The checks are still running: nothing has been confirmed."
 
 
-def command_of(step: Step) -> str:
-    """The exact command, as typed in a shell."""
-    return shlex.join(step.argv)
-
-
-def facts(run: ShownRun, width: int, *, reasoning: Choice | None = None, said: str = "") -> list[Line]:
-    """With an empty line above, and one below unless an input field follows."""
+def facts(
+    run: ShownRun, width: int, height: int, *, reasoning: Choice | None = None, said: str = ""
+) -> list[Line]:
+    """At most ``height`` lines, with an empty one above, and one below unless an input field follows."""
+    typed = reasoning is not None or GateKind.PHRASE in {run.gate.kind, run.ahead.kind}
     lines = _facts(run, width, reasoning)
     if said:
         lines = [*wrap(((said, Role.BAD),), width), *lines]
-    if len(lines) > MOST - 2:  # what is to be typed is the last line, and is never cut off
-        last = lines[-1:] if run.gate.kind is GateKind.PHRASE else []
-        lines = [*lines[: MOST - 2 - len(last)], *last]
-    typed = reasoning is not None or GateKind.PHRASE in {run.gate.kind, run.ahead.kind}
-    return [(), *lines, *([()] if lines and not typed else [])]
+    margin = [()] if lines and not typed else []
+    decisive = _render_confirmation(run, width) if reasoning is None else []
+    room = height - 1 - len(margin)
+    if len(lines) > room:  # the command and what is to be typed come last, and are cut last
+        kept = decisive[-max(1, room - 1) :]
+        lines = [*shorten(lines[: len(lines) - len(kept)], room - len(kept)), *kept]
+    return [(), *lines, *margin]
+
+
+def shorten(lines: list[Line], height: int) -> list[Line]:
+    """If they are more than ``height``, the last one that is shown says where the rest is."""
+    if len(lines) <= height:
+        return lines
+    return [*lines[: max(0, height - 1)], (("  … the details (d) have the rest", Role.MUTED),)]
 
 
 def _facts(run: ShownRun, width: int, reasoning: Choice | None) -> list[Line]:
@@ -58,7 +63,8 @@ def _facts(run: ShownRun, width: int, reasoning: Choice | None) -> list[Line]:
         return [((f"{WHY[reasoning]} ", Role.STRONG), ("enter sends it", Role.MUTED))]
     gate = run.gate
     if gate.kind is not GateKind.NONE:
-        return _asked(step, gate, width)
+        basis = labelled(gate.refresh().facts, width) or _render_instructions(step, gate, width)
+        return [*basis, *([()] if basis else []), *_render_confirmation(run, width)]
     if run.choices():
         return _stuck(run, step, width)
     if run.ahead.kind is not GateKind.NONE and not run.cancelling:
@@ -70,7 +76,7 @@ def _next_steps(steps: Sequence[str], width: int) -> list[Line]:
     lines: list[Line] = [(("Next", Role.STRONG),)] if steps else []
     for number, words in enumerate(steps, 1):
         step = ((f" {number}  ", Role.KEY), (clean(words, 1000), Role.PLAIN))
-        lines += first_of(wrap(step, width, 4), 3, width)
+        lines += wrap(step, width, 4)
     return lines
 
 
@@ -100,11 +106,20 @@ def labelled(told: Labelled, width: int) -> list[Line]:
     ]
 
 
-def _asked(step: Step, gate: Gate, width: int) -> list[Line]:
-    lines = labelled(gate.facts, width)
-    command = _command(step, gate, width)
-    if command:
-        lines += [*([()] if lines else []), *command]
+def _render_instructions(step: Step, gate: Gate, width: int) -> list[Line]:
+    """For a question about what the user does or checks by hand: the step's reason says how."""
+    by_hand = step.action is None or isinstance(step.action, ManualTask)
+    if not by_hand or step.ask is not None or step.why == gate.prompt:
+        return []
+    return wrap(((clean(step.why, 2000), Role.PLAIN),), width)
+
+
+def _render_confirmation(run: ShownRun, width: int) -> list[Line]:
+    """The commands of the present gate, and what is to be typed; empty without a gate."""
+    step, gate = run.current, run.gate
+    if step is None or gate.kind is GateKind.NONE:
+        return []
+    lines = render_gate_commands(run.procedure, step, gate, width)
     if gate.kind is GateKind.PHRASE:
         typed: Line = (
             ("Type ", Role.PLAIN),
@@ -115,26 +130,14 @@ def _asked(step: Step, gate: Gate, width: int) -> list[Line]:
     return lines
 
 
-def _command(step: Step, gate: Gate, width: int) -> list[Line]:
-    """The essential command, or as much of the exact one as fits."""
-    if gate.command:
-        key = "tab, d" if gate.kind is GateKind.PHRASE else "d"
-        return command_lines(ManualCommand(gate.command, step.host), width, f"{key}: full command")
-    if not step.argv:
-        return []
-    shown = command_line(step.argv)
-    lines = command_lines(ManualCommand(shown, step.host), width)
-    if len(lines) <= ALL_OF_IT + 1 and shown == command_of(step):
-        return lines
-    return [*first_of(lines, ALL_OF_IT, width), (("    d: full command", Role.MUTED),)]
-
-
 def _stuck(run: ShownRun, step: Step, width: int) -> list[Line]:
     """The possible answers with their keys; before them manual commands."""
     lines: list[Line] = []
     if by_human(run):
         lines += [line for command in step.by_hand for line in command_lines(command, width)]
-        lines += [*([()] if lines else []), *_awaited(run.records[step.key], width)]
+        record = run.records[step.key]
+        if record.awaiting not in record.sentence:  # else the banner has it
+            lines += [*([()] if lines else []), *_awaited(record, width)]
     choices = [(key, words) for choice, (key, words) in CHOICES.items() if choice in run.choices()]
     if lines and choices:
         lines.append(())
@@ -179,7 +182,7 @@ def _progress(run: ShownRun, step: Step, width: int) -> list[Line]:
 def _awaited(record: StepRecord, width: int) -> list[Line]:
     if not record.awaiting:
         return []
-    return first_of(wrap((("  ", Role.PLAIN), (clean(record.awaiting, 600), Role.MUTED)), width, 2), 2, width)
+    return wrap((("  ", Role.PLAIN), (clean(record.awaiting, 4000), Role.MUTED)), width, 2)
 
 
 def _bytes(step: Step, record: StepRecord) -> Line:

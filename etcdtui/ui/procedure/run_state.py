@@ -41,6 +41,7 @@ class StepRecord:
     awaiting: str = ""
     asked: float = 0.0  # start of waiting for an answer, by our clock
     answered: bool = False
+    omitted: bool = False  # the user skipped or declined it
 
     @property
     def checked(self) -> bool:
@@ -170,7 +171,9 @@ class ShownRun:
             record.elapsed, record.told = 0.0, self.clock()
         elif event.state in {StepState.DONE, StepState.FAILED, StepState.SKIPPED, StepState.CANCELLED}:
             record.elapsed, record.told, record.ran = record.ran + so_far, 0.0, 0.0
-        record.state, record.sentence, record.choices = event.state, event.sentence, event.choices
+        record.state = StepState.SKIPPED if event.found_done else event.state
+        record.omitted = event.state is StepState.SKIPPED and not event.needless
+        record.sentence, record.choices = event.sentence, event.choices
         record.gate, record.warning = event.gate, event.warning
         record.awaiting = ""
         record.asked, record.answered = self.clock(), False

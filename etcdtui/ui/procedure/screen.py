@@ -19,10 +19,10 @@ from etcdtui.ui.dialogs.question import AskScreen, Option
 from etcdtui.ui.page import Page
 from etcdtui.ui.procedure.banner import banner, kind_of_banner, title
 from etcdtui.ui.procedure.details import DetailsScreen, output
-from etcdtui.ui.procedure.facts import STILL, copied, facts
+from etcdtui.ui.procedure.facts import STILL, copied, facts, shorten
 from etcdtui.ui.procedure.run_state import ShownRun
 from etcdtui.ui.procedure.steps import rows
-from etcdtui.ui.rendering.styled_text import Paragraph, Role
+from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.item_list import Listing
@@ -32,6 +32,11 @@ from etcdtui.ui.widgets.text_view import Lines
 NEW_PLAN = "This plan has just come up. Read it, then press enter."
 NEW_QUESTION = "The checks have just ended. Read what they found, then press enter."
 REASONED = (Choice.SKIP, Choice.BREAK)  # choices that require a reason
+MAX_BAR_ROWS = 200  # no limit of its own: the height of the terminal decides
+MIN_BANNER_ROWS = 6  # of a long sentence, however long the facts are
+FIXED_ROWS = 3  # the keys, and two steps of the list
+INPUT_ROWS = 2
+OUTPUT_ROWS = 3  # its border and two lines
 
 
 class StepList(Listing):
@@ -64,8 +69,8 @@ class ProcedureScreen(Page):
     def __init__(self, run: ShownRun) -> None:
         super().__init__()
         self.run = run
-        self.banner = Bar(id="banner", most=9)
-        self.facts = Bar(id="facts", most=16)
+        self.banner = Bar(id="banner", most=MAX_BAR_ROWS)
+        self.facts = Bar(id="facts", most=MAX_BAR_ROWS)
         self.typed = Input(id="typed", compact=True)
         self.steps, self.output = StepList(self), Lines(id="output", follow=True)
         self._followed: str | None = None  # the last current step that the cursor followed
@@ -105,11 +110,9 @@ class ProcedureScreen(Page):
         if self._said == STILL and run.ahead.kind is GateKind.NONE:
             self._said = ""  # the checks have ended
         self.title_bar.set_builder(lambda width: title(run, width))
-        self.banner.set_builder(lambda width: banner(run, width))
         kind = kind_of_banner(run)
         for name in ("waiting", "bad", "done"):
             self.banner.set_class(kind == name, f"-{name}")
-        self.facts.set_builder(lambda width: facts(run, width, reasoning=self._reasoning, said=self._said))
         # A scrollbar takes a column of the list, and the margins of the input field take two.
         self.steps.set_items(rows(run, self.app.size.width - 3))
         if current is not None and current.key != self._followed:
@@ -117,7 +120,26 @@ class ProcedureScreen(Page):
             self.steps.point_at(run.phase(current).key)
         self._show_output()
         self._show_input()
+        self.banner.set_builder(self._render_banner)
+        self.facts.set_builder(self._render_facts)
         self._show_keys()
+
+    def _count_free_rows(self) -> int:
+        """The rows that banner and facts share."""
+        taken = FIXED_ROWS + max(1, len(self.title_bar.lines))
+        taken += INPUT_ROWS if self.typed.display else 0
+        taken += OUTPUT_ROWS if self.output.display else 0
+        return self.app.size.height - taken
+
+    def _render_banner(self, width: int) -> list[Line]:
+        """Whole, unless that would hide the facts, which hold the keys and the command."""
+        free_rows = self._count_free_rows()
+        fact_lines = facts(self.run, width, free_rows, reasoning=self._reasoning, said=self._said)
+        return shorten(banner(self.run, width), max(MIN_BANNER_ROWS, free_rows - len(fact_lines)))
+
+    def _render_facts(self, width: int) -> list[Line]:
+        height = self._count_free_rows() - len(self._render_banner(width))
+        return facts(self.run, width, height, reasoning=self._reasoning, said=self._said)
 
     def _show_output(self) -> None:
         """Below the list: the current command's output, or the remaining changes of an unfinished run."""

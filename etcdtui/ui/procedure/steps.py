@@ -41,6 +41,9 @@ def _row(run: ShownRun, phase: Phase, number: int, title: str, column: int, room
     note = "not run" if left else _note(run, phase, state)
     if state is StepState.DONE and any(run.records[step.key].warning for step in phase.steps):
         (sign, role), note = WARNED, f"warning  {note}".rstrip()
+    omitted = sum(run.records[step.key].omitted for step in phase.steps)
+    if state is StepState.DONE and omitted:
+        (sign, role), note = WARNED, f"{omitted} skipped  {note}".rstrip()
     note = f"{' ' * GAP}{note}" if note else ""
     return (
         (f" {sign} ", role),
@@ -72,6 +75,8 @@ def _state(run: ShownRun, phase: Phase) -> tuple[StepState, bool]:
 def _note(run: ShownRun, phase: Phase, state: StepState) -> str:
     if state is StepState.TO_COME:
         return asks(phase.steps)
+    if state is StepState.SKIPPED:
+        return state.value
     word = "" if state in {StepState.DONE, StepState.RUNNING, StepState.VERIFYING} else state.value
     seconds = sum(run.elapsed_of(step) for step in phase.steps)
     took = age(seconds) if seconds >= 1 or state in ACTIVE else ""

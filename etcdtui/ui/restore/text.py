@@ -25,7 +25,12 @@ KEYS = {
     AlternativeKind.QUORUM: "Q",
 }  # Keys that open an alternative.
 PLACES = "backups"
-ANSWERS = {Need.NO: ("● ", Role.GOOD), Need.YES: ("▲ ", Role.BAD), Need.UNKNOWN: ("? ", Role.WARN)}
+ANSWERS = {
+    Need.NO: ("● ", Role.GOOD),
+    Need.YES: ("▲ ", Role.BAD),
+    Need.ONLY_IF: ("▲ ", Role.WARN),
+    Need.UNKNOWN: ("? ", Role.WARN),
+}
 
 
 def trail(number: int, question: str, since: float | None) -> Line:
@@ -116,7 +121,7 @@ def _backups(offer: Offer, most: int) -> list[Paragraph]:
     """Restorable backups first."""
     if not offer.backups:
         return [Paragraph(()), Paragraph(plain("No backup was found."))]
-    title = "Restore a backup" if offer.advice.need is Need.YES else "Restore a backup anyway"
+    title = "Restore a backup" if offer.advice.recommends_restore else "Restore a backup anyway"
     out = [Paragraph(()), Paragraph(((fit(f"⏎ {title}", LOSS), Role.STRONG), ("you lose", Role.MUTED)))]
     ordered = sorted(offer.backups, key=lambda one: one.refusal is not None)
     for one in ordered[:most]:
@@ -155,7 +160,8 @@ def behind(one: BackupOffer) -> Span:
         return "nothing", Role.GOOD
     if gap.revisions is not None and not skipped(gap.revisions):
         return f"{grouped(gap.revisions)} revisions", Role.PLAIN
-    return (age(gap.seconds), Role.PLAIN) if gap.seconds and gap.seconds > 0 else ("?", Role.MUTED)
+    backup_age = gap.describe_age()
+    return (backup_age, Role.PLAIN) if backup_age else ("?", Role.MUTED)
 
 
 def about_backup(one: BackupOffer, width: int) -> list[Line]:

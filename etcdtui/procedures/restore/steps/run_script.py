@@ -12,6 +12,7 @@ from etcdtui.etcd.snapshot.verify import prove
 from etcdtui.etcd.snapshot.verify_resources import prove_resources
 from etcdtui.local_files import Moved
 from etcdtui.model.backups.origin import RunningCluster, identify
+from etcdtui.model.backups.time_taken import age_of
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.backup.copy_to_host import copy_to_host
@@ -28,6 +29,7 @@ from etcdtui.procedures.engine.procedure import (
     Reporter,
     Step,
     StepContext,
+    keep_ages_current,
 )
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.host_state import all_stopped, pod_stopped, right_host, silent, state_of
@@ -42,14 +44,14 @@ from etcdtui.procedures.restore.steps.script_changes import (
     script_estimate,
     warn_of_stop,
 )
-from etcdtui.procedures.restore.steps.stale_watches import lost_by_now
+from etcdtui.procedures.restore.steps.stale_watches import describe_loss, lost_by_now
 from etcdtui.procedures.restore.steps.stop_hosts import may_stop, stop_pod
 from etcdtui.procedures.states import GateKind
 from etcdtui.refusals import Refusal
 from etcdtui.remote.download import Source, fetch, host_digest
 from etcdtui.remote.etcd_data import read_position
 from etcdtui.shell import script
-from etcdtui.text import grouped, size
+from etcdtui.text import age, grouped, size
 
 ASK = 60.0  # seconds for a copy within a host to start
 COPY = 900.0
@@ -147,8 +149,8 @@ def run_steps(decided: RestoreDecision) -> tuple[Step, ...]:
                 after_cancel=left(decided),
             ),
             host=host,
-            gate=_gate(decided, decided.lost),
-            ask=lambda world: _gate(decided, lost_by_now(decided, world)),
+            gate=_gate(decided, describe_loss(decided, decided.highest_revision)),
+            ask=_ask_to_restore(decided),
             prechecks=(
                 right_host(recovery),
                 all_stopped(decided),
@@ -168,14 +170,23 @@ def run_steps(decided: RestoreDecision) -> tuple[Step, ...]:
     )
 
 
-def _gate(decided: RestoreDecision, lost: str) -> Gate:
+@deferred
+def _ask_to_restore(context: StepContext, decision: RestoreDecision) -> Gate:
+    lost = lost_by_now(decision, context)
+    return keep_ages_current(lambda: _gate(decision, lost, context.now()))
+
+
+def _gate(decided: RestoreDecision, lost: str, now: float | None = None) -> Gate:
+    """Without ``now``, as in the plan, the backup's age is left out."""
     backup = decided.backup
+    seconds = None if now is None else age_of(backup.taken or None, now)
+    backup_age = "" if seconds is None else f"{age(seconds)} old, "
     return Gate(
         GateKind.PHRASE,
         decided.phrase,
         f"Restore {decided.named} to {backup.when}? You lose {lost.rstrip('.')}.",
         facts=(
-            ("Backup", f"{backup.stamp}, verified, revision {grouped(backup.revision)}"),
+            ("Backup", f"{backup.stamp}, {backup_age}verified, revision {grouped(backup.revision)}"),
             ("Undo", f"{WriteKey.UNDO_RESTORE}, as long as the copied data is kept"),
         ),
         command=shlex.join(command(decided)),

@@ -83,12 +83,16 @@ def past_of(decided: RestoreTargets, world: StepContext) -> StaleWatches:
 
 
 def lost_by_now(decided: RestoreDecision, world: StepContext) -> str:
-    """What is lost, as in the plan, plus anything written until etcd was stopped."""
-    last = seen_before(decided, world)
-    if not decided.counted or last <= max(decided.highest_revision, decided.backup.revision):
-        return decided.lost
-    count = in_revisions(last - decided.backup.revision)
-    return f"{count}: everything written since {decided.backup.when}"
+    """What is lost, including anything written between the plan and the stop of etcd."""
+    return describe_loss(decided, seen_before(decided, world))
+
+
+def describe_loss(decision: RestoreDecision, last_revision: int) -> str:
+    """What is lost of the writes up to ``last_revision``. It names no age, so it stays true."""
+    since = f"everything written since {decision.backup.when}"
+    if not decision.counted or last_revision <= decision.backup.revision:
+        return since
+    return f"{in_revisions(last_revision - decision.backup.revision)}: {since}"
 
 
 def watch_step(decided: RestoreTargets) -> tuple[Step, ...]:

@@ -53,7 +53,7 @@ def test_an_api_that_answers_with_an_error_is_quoted() -> None:
 def test_the_answer_names_what_the_best_backup_would_lose() -> None:
     found = [survivor(n, 1400, running=True, written=NOW - 30) for n in (1, 2, 3)]
     told = advise(healthy(), found, [backup(7200, 500), backup(3600, 1000)])
-    assert told.answer == "NO. etcd is healthy. A restore would lose 400 revisions (59 min)."
+    assert told.answer == "NO. etcd is healthy. A restore would lose 400 revisions (1 h)."
     assert len(told.backups) == 2 and "900 revisions" in told.backups[0]
     assert "No backup of this cluster is known." in advise(healthy(), found, []).reason
     other = advise(healthy(), found, [backup(3600, 5000, "other")])
@@ -178,8 +178,17 @@ def test_a_restore_waits_for_hosts_that_can_come_back() -> None:
     view = healthy(endpoints=(leaderless(1), gone(2, Fault.SILENT), gone(3, Fault.SILENT)))
     away = replace(view, hosts=(host(1), unreachable(2), unreachable(3)))
     told = advise(away, [survivor(1, running=True)], [backup()])
-    assert told.answer == "YES. There is no quorum without masternode2 or masternode3."
+    assert told.answer == "ONLY IF masternode2 and masternode3 are gone for good."
+    assert told.need is Need.ONLY_IF and told.recommends_restore
     assert told.ways[0].title == "Bring back masternode2 or masternode3, if you can"
+
+
+def test_restore_depends_on_either_host_when_quorum_needs_both() -> None:
+    view = healthy(endpoints=(gone(1), gone(2, Fault.SILENT), gone(3, Fault.SILENT)))
+    view = replace(view, hosts=(host(1), unreachable(2), unreachable(3)))
+    advice = advise(view, [replace(survivor(1), position=None, absent=True)], [backup()])
+    assert advice.answer == "ONLY IF masternode2 or masternode3 is gone for good."
+    assert advice.ways[0].title == "Bring back masternode2 and masternode3, if you can"
 
 
 def test_only_a_host_that_answers_through_the_api_needs_ssh_first() -> None:

@@ -186,3 +186,17 @@ def test_of_work_that_only_waits_no_command_is_told(journal: Journal) -> None:
     finished, human = run(procedure(step), journal, UserAnswer(Choice.STOP))
     assert human.questions[0].sentence.endswith("the result is still missing: No member.")
     assert finished.ending is Ending.STOPPED and "command" not in human.questions[0].sentence
+
+
+def test_last_line_of_local_work_is_its_progress_unchanged(tmp_path):
+    line, shown = "1 of 3 members are healthy.", threading.Event()
+
+    def work(context, report):
+        report.say(line)
+        shown.wait()
+        return CheckResult(True, "Done.")
+
+    human = Human()
+    human.on.append((lambda event: line in getattr(event, "awaiting", ""), lambda engine: shown.set()))
+    run(procedure(Step("wait", "Wait", "Because.", LocalWork(work))), Journal(tmp_path), human=human)
+    assert {text for text in human.awaited if text} == {line}

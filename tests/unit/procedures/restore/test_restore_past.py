@@ -97,19 +97,20 @@ def test_what_was_written_between_the_plan_and_the_stop_is_counted_as_lost() -> 
     assert lost in gate.prompt and gate.phrase == told.phrase
     assert f"- lost: {lost}" in restore_report._lines(told, world.view(), cast(StepContext, world))
     world = Asked([GONE], etcd=803)
-    assert told.lost in step.ask(cast(StepContext, world)).prompt
+    assert "You lose 9,200 revisions: " in step.ask(cast(StepContext, world)).prompt
 
 
 def test_a_backup_with_a_higher_revision_than_the_present_data_loses_no_negative_number() -> None:
     """It is from before an earlier restore."""
-    told = replace(decided(), highest_revision=500, lost="everything written since then")
+    told = replace(decided(), highest_revision=500)
+    uncounted = f"everything written since {told.backup.when}"
     assert told.backup.revision > 600
     world = Asked([GONE], etcd=803, safe=600)
-    assert restore_past.lost_by_now(told, cast(StepContext, world)) == told.lost
+    assert restore_past.lost_by_now(told, cast(StepContext, world)) == uncounted
     later = Asked([GONE], etcd=803, safe=10_400)
     assert "revisions" in restore_past.lost_by_now(told, cast(StepContext, later))
     told = replace(told, counted=False)
-    assert restore_past.lost_by_now(told, cast(StepContext, later)) == told.lost
+    assert restore_past.lost_by_now(told, cast(StepContext, later)) == uncounted
 
 
 @pytest.mark.parametrize(

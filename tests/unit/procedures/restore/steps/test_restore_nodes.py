@@ -141,7 +141,7 @@ def test_many_are_shown_in_rounds_each_to_be_seen_with_its_question(world: FakeW
         made = ShownRun(procedure(step), lambda: 0.0)
         made.began = 0.0
         made.apply(question)
-        lines = ["".join(words for words, _ in line) for line in (*banner(made, 78), *facts(made, 78))]
+        lines = ["".join(words for words, _ in line) for line in (*banner(made, 78), *facts(made, 78, 12))]
         assert question.gate is not None and len(lines) <= 16
         assert all(name in " ".join(lines) for name, _ in question.gate.facts)
 

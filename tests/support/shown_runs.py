@@ -1,0 +1,23 @@
+"""A run as the screen holds it, without a terminal."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from etcdtui.procedures.engine.events import Event
+from etcdtui.procedures.engine.procedure import Procedure
+from etcdtui.ui.procedure.run_state import ShownRun
+from etcdtui.ui.rendering.styled_text import Line, as_text
+
+
+def replay(procedure: Procedure, events: Iterable[Event]) -> ShownRun:
+    run = ShownRun(procedure, lambda: 1.0)
+    run.start()
+    for event in events:
+        run.apply(event)
+    return run
+
+
+def join_lines(lines: Iterable[Line]) -> str:
+    """Their text with single spaces, however it was wrapped."""
+    return " ".join(word for line in lines for word in as_text(line).split())
