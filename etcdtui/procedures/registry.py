@@ -72,11 +72,12 @@ def read_decision(run: RunRecord) -> Any:
 
 
 def resume(run: RunRecord) -> Procedure:
-    """The procedure of an interrupted run, with the steps that were planned. Raises NotAllowed."""
+    """The procedure of an interrupted run: the planned steps, and those it needs. Raises NotAllowed."""
     procedure = rebuild(run)
     keys = {step.key for step in run.steps}
     steps = tuple(step for step in procedure.steps if step.key in keys or not step.added_later)
-    if _outline(steps) != _outline(run.steps):
+    planned = [step for step in steps if step.key in keys or not step.added_on_resume]
+    if _outline(planned) != _outline(run.steps):
         message = f"“{run.title}” was planned by etcdtui {run.version} with other steps than this one has."
         raise NotAllowed(message, _ELSEWHERE, code=Refusal.UNREADABLE_RECORD)
     return replace(procedure, steps=steps)

@@ -7,7 +7,7 @@ import threading
 import time
 
 from etcdtui.lab.hosts.certificates import Authority, ssh_key, write_private
-from tests.rig import nodes, openshift
+from tests.rig import etcd_operator, nodes, openshift
 from tests.rig.control_plane import Kubectl, write_kubeconfig, write_pki
 from tests.rig.layout import API, BALANCER, FILES, NODES, PLAN, UP
 from tests.waiting import until
@@ -49,8 +49,8 @@ def start_rig():
     kubectl = Kubectl(PLAN.kubeconfig)
     kubectl("label", "nodes", "--all", "node-role.kubernetes.io/master=")
     openshift.install(kubectl)
-    threading.Thread(target=openshift.operate, daemon=True).start()
     wait_for("etcd's pods", openshift.are_pods_ready)
+    etcd_operator.start(authority)
 
 
 def wait_for(what, is_there):

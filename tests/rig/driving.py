@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from etcdtui.config import clusters
 from etcdtui.monitoring import Cluster
 from tests.live.watched import Watched
-from tests.rig import openshift
+from tests.rig import etcd_operator, openshift
 from tests.rig.control_plane import Kubectl, run
 from tests.rig.layout import ETCD, NODES, PLAN, UP
 from tests.waiting import until
@@ -82,9 +82,8 @@ def wait(is_true):
 
 
 def is_healthy():
-    conditions = openshift.ask(openshift.RESOURCE).get("status", {}).get("conditions", [{}])
     return (
-        conditions[0].get("message") == "3 members are available"
+        etcd_operator.is_settled()
         and all(map(openshift.is_serving, NODES))
         and openshift.are_pods_ready()
         and all(

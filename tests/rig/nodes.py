@@ -140,10 +140,7 @@ def install_etcd(node, authority):
     for name, source in PLAN.era.scripts.items():
         script = tree.script(PLAN.era, source).replace('"${LAB_SUDO-}" != "yes"', '"${EUID}" != 0')
         write(node, f"{paths.BIN}/{name}", script)
-    for name, pod in manifests.restore_pods(PLAN, node, REVISION).items():
-        for folder in (f"{paths.RESOURCES}/etcd-pod-{REVISION}", paths.HOST_CERTIFICATES):
-            write(node, f"{folder}/configmaps/restore-etcd-pod/{name}.yaml", yaml.safe_dump(adapt_pod(pod)))
-    write_etcd_pod(node, founding=True)
+    write_etcd_pod(node, REVISION, founding=True)
 
 
 def adapt_pod(pod):
@@ -158,15 +155,18 @@ def adapt_pod(pod):
     return pod
 
 
-def write_etcd_pod(node, *, founding):
-    pod = adapt_pod(manifests.etcd_pod(PLAN, node, REVISION, founding=founding))
+def write_etcd_pod(node, revision, *, founding):
+    for name, pod in manifests.restore_pods(PLAN, node, revision).items():
+        for folder in (f"{paths.RESOURCES}/etcd-pod-{revision}", paths.HOST_CERTIFICATES):
+            write(node, f"{folder}/configmaps/restore-etcd-pod/{name}.yaml", yaml.safe_dump(adapt_pod(pod)))
+    pod = adapt_pod(manifests.etcd_pod(PLAN, node, revision, founding=founding))
     command = next(c["command"] for c in pod["spec"]["containers"] if c["name"] == "etcd")
     command[-1] = RESTARTS + command[-1]
     write_pod(node, "etcd-pod", pod)
 
 
 def write_pod(node, name, pod):
-    for folder in (f"{paths.RESOURCES}/{name}-{manifests.REVISIONS[name]}", paths.MANIFESTS):
+    for folder in (f"{paths.RESOURCES}/{name}-{pod['metadata']['labels']['revision']}", paths.MANIFESTS):
         write(node, f"{folder}/{name}.yaml", yaml.safe_dump(pod))
 
 

@@ -9,6 +9,7 @@ from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import (
+    PASSES_BY_ITSELF,
     Check,
     ClusterAccess,
     Failure,
@@ -25,6 +26,8 @@ from etcdtui.procedures.engine.step_outcome import NotNeeded, choices_of, turn
 from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.refusals import Refusal
 from etcdtui.text import age
+
+READING = "Reading the state of the cluster"
 
 
 class RunContext:
@@ -92,19 +95,36 @@ class Checker:
         return self._session.during(step, lambda: ask(self.context), "Checking")
 
     def refusal(self, step: Step) -> CheckResult | None:
-        """Query everything and run the prechecks; returns the result of the first that refuses, or None."""
+        """Query everything and run the prechecks; returns the result of the first that refuses, or None.
+
+        While a refusal passes by itself, all of them are repeated.
+        """
+        session, waited = self._session, Stopwatch()
+        refusal = self._run_prechecks(step)
+        while refusal and refusal.facts.get(PASSES_BY_ITSELF) and waited.seconds < session.pace.rollout:
+            session.progress(step, refusal.reason)
+            session.listen(step, session.pace.poll)
+            session.go_on()
+            refusal = self._run_prechecks(step, refusal.reason)
+        return refusal
+
+    def _run_prechecks(self, step: Step, waiting_for: str = "") -> CheckResult | None:
+        """``waiting_for``: the last refusal, which stays on the screen and is not recorded again."""
         self.found = CheckResult(True, "")
         if not step.prechecks:
             return None
         if not self._just_looked(step):
-            self.look_again(step)
+            self.look_again(step, waiting_for or READING)
         agreed: list[CheckResult] = []
         for check in step.prechecks:
-            verdict = self.check(step, check, "Checking before this step")
-            self._note(step, "precheck", verdict)
+            verdict = self.check(step, check, waiting_for or "Checking before this step")
+            if not waiting_for or (not verdict.allowed and verdict.reason != waiting_for):
+                self._note(step, "precheck", verdict)
             if not verdict.allowed:
                 return verdict
             agreed.append(verdict)
+        for verdict in agreed if waiting_for else ():
+            self._note(step, "precheck", verdict)
         facts = {name: fact for verdict in agreed for name, fact in verdict.facts.items()}
         self.found = CheckResult(True, " ".join(verdict.reason for verdict in agreed), facts)
         return None
@@ -147,7 +167,7 @@ class Checker:
             return None
         return _Wait(self, self._session, step, step.verify).until_true()
 
-    def look_again(self, step: Step, awaiting: str = "Reading the state of the cluster") -> None:
+    def look_again(self, step: Step, awaiting: str = READING) -> None:
         session = self._session
         timeout = session.pace.again
         # at once, because the step's question can be read and answered from now on

@@ -21,6 +21,7 @@ from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.journal.reader import SCHEMA, Header, PlannedStep
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import GateKind
+from etcdtui.refusals import Refusal
 from etcdtui.remote.runner import Runner
 from etcdtui.stores.backup_locations import BackupLocations
 
@@ -293,6 +294,7 @@ class Step:
     changed: Changed | None = None  # changes according to its record, if that is more precise
     undoes: str = ""  # key of an earlier step whose changes this one undoes
     added_later: bool = False  # came after a release: a run that was planned without it resumes without it
+    added_on_resume: bool = False  # as ``added_later``, but such a run cannot finish without it, and gets it
 
     @property
     def argv(self) -> tuple[str, ...]:
@@ -379,8 +381,16 @@ LEFT: Final = "left"
 FOUND_DONE: Final = "found_done"
 """Fact of any step: its aim was reached before this run did anything for it. It is shown as skipped."""
 
+PASSES_BY_ITSELF: Final = "passes_by_itself"
+"""Fact of a precheck's refusal: the engine checks again for a while before it asks the user."""
+
 WARNING: Final = "warning"
 """Fact of any step: what is shown of its sentence even where the rest is not."""
+
+
+def refuse_for_now(sentence: str) -> CheckResult:
+    """The refusal of a precheck while the etcd operator rolls out."""
+    return CheckResult(False, sentence, {PASSES_BY_ITSELF: True}, Refusal.ROLLOUT_RUNNING)
 
 
 def pass_with(sentence: str, *warnings: str) -> CheckResult:

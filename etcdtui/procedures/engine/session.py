@@ -36,6 +36,7 @@ class Intervals:
     answer: float = 15.0  # for one request to a host
     again: float = 10.0  # for querying every source again
     stale: float = 3.0  # after a longer wait at a gate, the prechecks run again
+    rollout: float = 600.0  # for a refusal that passes by itself, before the user is asked
     watch: float = 5.0  # between two status reports of a job
     end: float = 20.0  # for a cancelled command to end
     alive: float = REFRESH  # between two refreshes of our lock

@@ -19,7 +19,14 @@ from etcdtui.model.hints import name_command, name_diagnosis, pick
 from etcdtui.model.members import Member
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.engine.deferred import deferred, precheck
-from etcdtui.procedures.engine.procedure import ClusterAccess, Gate, Reporter, StepContext, keep_ages_current
+from etcdtui.procedures.engine.procedure import (
+    ClusterAccess,
+    Gate,
+    Reporter,
+    StepContext,
+    keep_ages_current,
+    refuse_for_now,
+)
 from etcdtui.procedures.replace.death_evidence import in_short, signs_of, signs_probed, weigh
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.states import GateKind
@@ -75,11 +82,9 @@ def others_well(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     failed = [r for r in rows if not r.member.learner and not r.votes]
     unwell = [r.member.label for r in failed if r.member.id not in decided.ailing]
     if unwell and _rolls_out_after_removal(world.view(), decided):
-        return CheckResult(
-            False,
+        return refuse_for_now(
             f"{listed(unwell)} is not healthy now, and the etcd operator is restarting the members in turn. "
-            f"Try again in a few minutes. If it does not return: {name_diagnosis('its row')}.",
-            code=Refusal.ROLLOUT_RUNNING,
+            f"That takes a few minutes. If it does not return: {name_diagnosis('its row')}."
         )
     if unwell:
         return CheckResult(

@@ -205,6 +205,18 @@ def redeploy(decided: ReplaceDecision) -> Step:
         patiently(report, force)
         return patiently(report, lambda: asked(world))
 
+    def check_not_needed(context: StepContext) -> CheckResult:
+        """The removal makes a revision by itself. Forcing another restarts every member once more."""
+        rollout = operators.parse_rollout(context.objects().get(ETCD))
+        if any(node.name == decided.target.name and node.current != rollout.latest for node in rollout.nodes):
+            return CheckResult(True, f"the operator is already installing etcd on {decided.name}.")
+        listing, target = context.view().members.value, decided.target
+        if listing and any(
+            member.name == target.name and member.id != target.id for member in listing.members
+        ):
+            return CheckResult(True, f"{decided.name} is a member again.")
+        return CheckResult(False, f"The operator is installing nothing on {decided.name}.")
+
     return Step(
         key="redeploy",
         title="Force an etcd redeployment",
@@ -214,6 +226,7 @@ def redeploy(decided: ReplaceDecision) -> Step:
         ask=unless(asked, gate),
         prechecks=(others_well(decided),),
         already_done=asked,
+        skip_if=check_not_needed,
         cancel="A redeployment that has started continues.",
         changes=(Change("the operator is asked to redeploy etcd, and continues by itself"),),
     )

@@ -300,7 +300,7 @@ def build(procedure_id: str, cluster: str, decided: Replacement, reasons: tuple[
         ),
         *(step for n, d in enumerate(all_of_them) for step in _named(n, d, _in(d), IN)),
         *((operator_steps.guard_on(first.platform.overrides),) if guard else ()),
-        *rejoin_steps.health_steps(last),
+        *rejoin_steps.health_steps(last, {name for d in all_of_them for name in d.platform.secrets}),
         *node_steps.build_static_pods_check(all_of_them),
         report_step(all_of_them),
     )

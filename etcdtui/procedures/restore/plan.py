@@ -107,7 +107,7 @@ def plan(
         highest_revision=seen,
         accept=to_accept(view, chosen_backup, taken, looked.survivors),
         api=view.api_configured,
-        guard=not alone and releases.recognise(version).guard is not False,
+        guard=len(view.hosts) > 1 and releases.recognise(version).guard is not False,
         etcd_only=alone,
         fresh=fresh_backup(looked),
         newest=_newest(first.host, layout_of(first.host.name)),

@@ -104,6 +104,7 @@ def plan(
         highest_revision=max([e.status.value.revision for e in view.endpoints if e.status.value] + positions),
         accept=accept,
         api=view.api_configured,
+        guard=len(view.hosts) > 1,
         etcd_only=True,
         revision=survivor.position.revision,
         beside=tuple(h.name for h in view.hosts if data_leaves(view, h.name)),

@@ -54,7 +54,7 @@ from etcdtui.procedures.restore.steps.stop_hosts import (
     ESTIMATE,
     WAYS_OUT,
     goes_down,
-    may_stop,
+    list_stop_checks,
     move_data,
     stop_pod,
     usual,
@@ -79,7 +79,7 @@ def stop(decided: RestoreTargets) -> tuple[Step, ...]:
 def _stop_etcd(decided: RestoreTargets, master: Master) -> Step:
     """By the host's own script, or by moving the manifest if it has none."""
     if not master.disabled:
-        return stop_pod(decided, master, "etcd", may_stop(decided, master))
+        return stop_pod(decided, master, "etcd", *list_stop_checks(decided, master))
     stopped, aside = pod_stopped(decided, master, "etcd"), decided.manifest_aside(master, "etcd")
     layout = master.layout
     script = posixpath.join(posixpath.dirname(layout.at(layout.restore_script)), DISABLE)
@@ -94,7 +94,7 @@ def _stop_etcd(decided: RestoreTargets, master: Master) -> Step:
             watch=watch(decided, master, DISABLE, f"To undo it: {undo}"),
         ),
         host=master.host,
-        prechecks=(right_host(master), may_stop(decided, master)),
+        prechecks=(right_host(master), *list_stop_checks(decided, master)),
         already_done=stopped,
         verify=Goal(
             stopped,

@@ -23,6 +23,7 @@ from etcdtui.procedures.restore.steps.run_script import (
     safe_steps,
     safety_copy_matches,
 )
+from etcdtui.procedures.restore.steps.running_rollout import check_no_installer
 from etcdtui.procedures.restore.steps.script_changes import (
     changed_by_script,
     script_changes,
@@ -66,6 +67,7 @@ def _run(decided: QuorumDecision) -> Step:
         ),
         prechecks=(
             right_host(recovery),
+            check_no_installer(decided),
             all_stopped(decided),
             *(silent(decided, master) for master in decided.off),
             safety_copy_matches(decided),

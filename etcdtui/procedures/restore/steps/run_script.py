@@ -37,6 +37,7 @@ from etcdtui.procedures.restore.revision_bump import command
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP, heard
 from etcdtui.procedures.restore.script_progress import watch
 from etcdtui.procedures.restore.steps.failed_script import examine, left, started_already
+from etcdtui.procedures.restore.steps.running_rollout import check_no_installer
 from etcdtui.procedures.restore.steps.script_changes import (
     COPY_RATE,
     changed_by_script,
@@ -153,6 +154,7 @@ def run_steps(decided: RestoreDecision) -> tuple[Step, ...]:
             ask=_ask_to_restore(decided),
             prechecks=(
                 right_host(recovery),
+                check_no_installer(decided),
                 all_stopped(decided),
                 *(silent(decided, master) for master in decided.off),
                 safety_copy_matches(decided),

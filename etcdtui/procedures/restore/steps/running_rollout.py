@@ -12,7 +12,7 @@ from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.procedures.engine.deferred import deferred, precheck
-from etcdtui.procedures.engine.procedure import Goal, Step, StepContext
+from etcdtui.procedures.engine.procedure import Goal, Step, StepContext, refuse_for_now
 from etcdtui.procedures.restore.decision import Master, RestoreTargets
 from etcdtui.procedures.restore.host_state import state_of
 from etcdtui.refusals import Refusal
@@ -60,10 +60,10 @@ def check_no_installer(
         # A rollout that waits for a host that is stopped already would never end.
         rollout = _describe_rollout(context.view(), hosts[hosts.index(host) :])
         if rollout:
-            return CheckResult(False, f"{rollout} It could start etcd again. Retry when it has finished.")
+            return refuse_for_now(f"{rollout} It could start etcd again, so it must finish first.")
     installers = _describe_installers(context, decision, [host] if host else hosts)
     if installers:
-        return CheckResult(False, f"{installers} It writes etcd's manifest. Retry when it has ended.")
+        return refuse_for_now(f"{installers} It writes etcd's manifest, so it must end first.")
     return CheckResult(True, "No installer of the etcd operator runs.")
 
 

@@ -18,6 +18,7 @@ from etcdtui.procedures.restore.host_state import (
     state_of,
 )
 from etcdtui.procedures.restore.steps.moved_files import data_moved, manifest_moved
+from etcdtui.procedures.restore.steps.running_rollout import check_no_installer
 from etcdtui.procedures.states import GateKind
 from etcdtui.refusals import Refusal
 from etcdtui.text import listed
@@ -67,7 +68,7 @@ def off_steps(decided: RestoreTargets) -> tuple[Step, ...]:
 
 def stop_steps(decided: RestoreTargets) -> tuple[Step, ...]:
     """Stop all other hosts, one after another."""
-    steps = (step for m in decided.reached for step in stop_host(decided, m, may_stop(decided, m)))
+    steps = (step for m in decided.reached for step in stop_host(decided, m, *list_stop_checks(decided, m)))
     return (goes_down(decided, "etcd and the API"), *steps)
 
 
@@ -123,6 +124,10 @@ def still_lost(world: StepContext, decided: RestoreTargets, *, begun: bool = Fal
         f"The quorum has returned: nothing {'more ' if begun else ''}is stopped. {health.sentence} Plan "
         "again if a restore is still needed.",
     )
+
+
+def list_stop_checks(decision: RestoreTargets, master: Master) -> tuple[Check, ...]:
+    return may_stop(decision, master), check_no_installer(decision, master)
 
 
 def may_stop(decided: RestoreTargets, master: Master) -> Check:

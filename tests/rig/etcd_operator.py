@@ -1,0 +1,159 @@
+"""The lab's etcd operator, on the rig's API server and nodes."""
+
+import threading
+import time
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+
+from etcdtui.lab import paths
+from etcdtui.lab.members import Monitor, Readiness
+from etcdtui.lab.object_store import CONFIG_MAPS, ETCDS, LEASES, SECRETS, ApiRefusal, not_found
+from etcdtui.lab.operators import conditions
+from etcdtui.lab.operators.environment import NodeState
+from etcdtui.lab.operators.etcd import EtcdOperator
+from etcdtui.lab.operators.rollout import read_status
+from etcdtui.lab.operators.secrets import Keyring
+from etcdtui.lab.timing import Pace
+from tests.rig.layout import API, NODES, PLAN
+from tests.rig.nodes import REVISION, write_etcd_pod
+from tests.rig.openshift import RESOURCE, ask, request
+from tests.waiting import until
+
+STEP_INTERVAL_SECONDS = 1.0
+PACE = replace(Pace(), install=1.0, settle=3.0, report=3.0, renew=3.0, sign=0.5)
+CLUSTER_OPERATORS = "clusteroperators"
+COLLECTIONS = {
+    CLUSTER_OPERATORS: "/apis/config.openshift.io/v1/clusteroperators",
+    CONFIG_MAPS: "/api/v1/namespaces/openshift-etcd/configmaps",
+    ETCDS: "/apis/operator.openshift.io/v1/etcds",
+    LEASES: "/apis/coordination.k8s.io/v1/namespaces/openshift-etcd-operator/leases",
+    SECRETS: "/api/v1/namespaces/openshift-etcd/secrets",
+}
+
+
+def list_items(path):
+    listing = request(f"{API}{path}")
+    if listing is None:  # an API server that is starting
+        raise OSError(f"{path} is not served")
+    return listing["items"]
+
+
+class ApiObjects:
+    def find(self, resource, name):
+        return request(f"{API}{COLLECTIONS[resource]}/{name}")
+
+    def names(self, resource):
+        return tuple(item["metadata"]["name"] for item in list_items(COLLECTIONS[resource]))
+
+    def create(self, resource, document):
+        return request(f"{API}{COLLECTIONS[resource]}", document)
+
+    def change(self, resource, name, how):
+        before = self.find(resource, name)
+        if before is None:
+            raise not_found(resource, name)
+        after = how(before)
+        return before if after == before else request(f"{API}{COLLECTIONS[resource]}/{name}", after, "PUT")
+
+
+class EtcdPods:
+    """As their mirror pods show them. The installer is no pod here: the operator writes the files."""
+
+    def __init__(self, keyring, readiness):
+        self._keyring, self._readiness = keyring, readiness
+        self._ready_nodes, self._pairs = set(), {}
+
+    def read_nodes(self):
+        node_objects = {item["metadata"]["name"]: item for item in list_items("/api/v1/nodes")}
+        pods = list_items("/api/v1/namespaces/openshift-etcd/pods?labelSelector=app=etcd")
+        pods_by_node = {pod["spec"]["nodeName"]: pod for pod in pods}
+        states = tuple(
+            self._read_node(node, node_objects[node.name], pods_by_node.get(node.name))
+            for node in NODES
+            if node.name in node_objects
+        )
+        self._ready_nodes = {state.name for state in states if not state.not_ready_since}
+        return states
+
+    def _read_node(self, node, node_object, pod):
+        ready = next((c for c in node_object["status"].get("conditions", ()) if c["type"] == "Ready"), None)
+        not_ready_since = ready["lastTransitionTime"] if ready and ready["status"] != "True" else ""
+        if pod is None:
+            return NodeState(node, None, False, not_ready_since=not_ready_since)
+        containers = {status["name"]: status for status in pod["status"].get("containerStatuses", ())}
+        etcd = containers.get("etcd", {})
+        runs = "running" in etcd.get("state", {}) and node.at(f"{paths.MANIFESTS}/etcd-pod.yaml").exists()
+        serves = runs and self._readiness.is_ready(node.name, etcd["containerID"])
+        is_restore_pod = all(container["name"] != "etcdctl" for container in pod["spec"]["containers"])
+        return NodeState(
+            node,
+            pod_revision=0 if is_restore_pod else int(pod["metadata"]["labels"]["revision"]),
+            pod_ready=serves and all(status["ready"] for status in containers.values()),
+            awaits_member=runs and not serves,
+            not_ready_since=not_ready_since,
+            waiting_containers=tuple(
+                (name, "CrashLoopBackOff")
+                for name, status in containers.items()
+                if status["state"].get("waiting", {}).get("reason") == "CrashLoopBackOff"
+            ),
+        )
+
+    def start_installer(self, node):
+        if node.name not in self._ready_nodes:
+            return False
+        self._pairs = self._keyring.pairs(node)  # now: the API may be gone when it writes them
+        return True
+
+    def finish_installer(self, node, revision, all_nodes):
+        for kind, pair in self._pairs.items():
+            pair.write(*node.certificate(kind))
+        write_etcd_pod(node, revision, founding=False)
+
+
+def start(authority):
+    """Take over the running cluster, and operate it until the rig ends."""
+    objects, monitor = ApiObjects(), Monitor()
+    keyring = Keyring(objects, authority)
+    for node, kind in keyring.list_missing(NODES):
+        keyring.issue(node, kind)
+    keyring.collect(NODES)
+    for node in NODES:
+        monitor.watch(node)
+    until(lambda: all(monitor.healthy(node.name) for node in NODES))
+    operator = EtcdOperator(objects, monitor, EtcdPods(keyring, Readiness(monitor)), keyring, PLAN.era, PACE)
+    operator.adopt(REVISION)
+    threading.Thread(target=operate, args=(operator, objects), daemon=True).start()
+
+
+def operate(operator, objects):
+    summarized = None
+    while True:
+        operator.step()
+        reported = ask(RESOURCE).get("status", {}).get("conditions", summarized)
+        if reported != summarized:
+            with suppress(ApiRefusal, OSError):
+                objects.change(CLUSTER_OPERATORS, "etcd", partial(summarize, reported))
+                summarized = reported
+        time.sleep(STEP_INTERVAL_SECONDS)
+
+
+def summarize(reported, cluster_operator):
+    merged = conditions.merge_reports(
+        cluster_operator["status"]["conditions"], conditions.summarize(reported)
+    )
+    return {**cluster_operator, "status": {"conditions": merged}}
+
+
+def is_settled():
+    """Whether the operator reports three members, no rollout and no fault."""
+    resource = ask(RESOURCE)
+    if "nodeStatuses" not in resource.get("status", {}):
+        return False
+    summary = ask(f"{API}{COLLECTIONS[CLUSTER_OPERATORS]}/etcd").get("status", {}).get("conditions", ())
+    true_types = {
+        condition["type"]: condition["message"] for condition in summary if condition["status"] == "True"
+    }
+    return read_status(resource).done and true_types == {
+        "Available": "EtcdMembersAvailable: 3 members are available"
+    }
