@@ -138,10 +138,6 @@ class PodMissing(NotFound, Unreachable):
     """A command did not start, because its pod or container is not there."""
 
 
-class ContainerMissing(PodMissing):
-    """A command did not start, because its pod has no running container of that name."""
-
-
 class Conflict(EtcdTuiError):
     """The object in the API has changed since it was read."""
 

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any
 from urllib3 import exceptions as http
 
 from etcdtui.errors import (
-    ContainerMissing,
     Dropped,
     EtcdTuiError,
     KubeletSilent,
@@ -100,7 +99,7 @@ def _explain_failed_start(container: Container, reason: str) -> Unreachable:
             f"The API does not reach {container.host}: its kubelet does not answer ({said}).",
             "Check the machine and its kubelet, over SSH or its console.",
         )
-    failure = ContainerMissing if _NO_CONTAINER.search(reason) else Unreachable
+    failure = PodMissing if _NO_CONTAINER.search(reason) else Unreachable
     return failure(f"The API starts no command on {container.host}: {said}.")
 
 

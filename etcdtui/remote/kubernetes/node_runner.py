@@ -7,7 +7,7 @@ import threading
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, TypeVar
 
-from etcdtui.errors import ContainerMissing, NotFound, Unreachable
+from etcdtui.errors import NotFound, PodMissing, Unreachable
 from etcdtui.openshift import etcd_pod
 from etcdtui.remote.command_wrapping import split_sudo
 from etcdtui.remote.runner import Completed
@@ -79,7 +79,7 @@ class NodeRunner:
         if etcd_pod.is_exec(head):
             try:
                 return act(self._etcd(head[5], etcd_pod.CONTAINER), command)
-            except ContainerMissing:  # not remembered: the usual pod returns under the same name
+            except PodMissing:  # not remembered: the usual pod returns under the same name
                 return act(self._etcd(head[5], etcd_pod.RESTORE_CONTAINER), command)
         with self._lock:
             self._refuse_closed()

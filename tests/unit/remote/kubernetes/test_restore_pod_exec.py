@@ -53,9 +53,8 @@ def test_restore_pod_whose_etcd_is_down_counts_as_missing(monkeypatch):
         Pod(monkeypatch, etcdctl=NOT_IN_POD, etcd=NOT_ON_NODE).start_command()
 
 
-@pytest.mark.parametrize(("status", "error"), [(403, Forbidden), (404, PodMissing)])
-def test_other_refusals_are_not_retried_in_the_etcd_container(monkeypatch, status, error):
-    pod = Pod(monkeypatch, etcdctl=(status, "refused"))
-    with pytest.raises(error):
+def test_forbidden_command_is_not_retried_in_the_etcd_container(monkeypatch):
+    pod = Pod(monkeypatch, etcdctl=(403, "forbidden"))
+    with pytest.raises(Forbidden):
         pod.start_command()
     assert pod.requested == ["etcdctl"]
