@@ -6,15 +6,19 @@ import shutil
 import subprocess
 import sys
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import given, strategies
 
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.model.cluster.profile import Resource
+from etcdtui.monitoring import profiler
+from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.host import audit_log
 from etcdtui.openshift.host.host_load import build_load_script, parse_load
 from etcdtui.openshift.paths import Layout
+from etcdtui.remote.runner import Completed
 
 COUNTERS = """etcdtui load
 uptime 100.00
@@ -135,3 +139,13 @@ def test_audit_script_counts_recent_requests_and_passes_on_no_body(tmp_path):
 def test_other_processes_are_kept_when_etcd_is_not_found():
     load, _ = parse_load(COUNTERS.replace("etcd 40 20 8192 1000 60 etcd\n", "").encode(), "m1")
     assert load.etcd is None and "pod ci/build-1" in [process.owner for process in load.others]
+
+
+@pytest.mark.parametrize(("layout", "pids"), [(Layout(), [7]), (etcd_pod.inside("etcd-m1"), [])])
+def test_processes_are_neighbours_only_if_read_on_the_host_itself(layout, pids):
+    cluster = Mock()
+    cluster.looking_layout.return_value = layout
+    cluster.runner().run.return_value = Completed((), 0, COUNTERS.encode(), b"")
+    cluster.objects().text.return_value = ""
+    load, _ = profiler._read_load(cluster, Mock(), lambda: 0.0)
+    assert [process.pid for process in load.others] == pids
