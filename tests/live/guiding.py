@@ -8,6 +8,7 @@ from pathlib import Path
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.health import Level, judge
+from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
@@ -127,13 +128,23 @@ def planned(watch: Watched, operations: Operations, name: str = GONE, *marked: s
 def plan_of(watch: Watched, operations: Operations, *ids: int) -> Procedure:
     """Plan for the first ID, with all IDs marked. Raises NotAllowed, except for
     outdated data on an overloaded machine."""
-    for _ in range(TRIES):
+    return plan_on_fresh_data(watch.cluster, operations, ReplaceRequest(ids[0], ids))
+
+
+def plan_on_fresh_data(cluster: Cluster, operations: Operations, request: ReplaceRequest) -> Procedure:
+    """Refresh and plan until the data is not refused as stale. Raises any other refusal."""
+    refusals: list[NotAllowed] = []
+
+    def try_to_plan() -> Procedure | None:
         try:
-            return operations.plan(ReplaceRequest(ids[0], ids), watch.cluster.look_again(GIVE_UP))
+            return operations.plan(request, cluster.look_again(GIVE_UP))
         except NotAllowed as refusal:
-            if "look again first" not in refusal.message:
+            if refusal.code is not Refusal.STALE_DATA:
                 raise
-    raise AssertionError("what is known is always too old")
+            refusals.append(refusal)
+            return None
+
+    return until(try_to_plan, lambda: refusals[-1:])
 
 
 def replaced(

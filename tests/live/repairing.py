@@ -59,10 +59,7 @@ def repair_of(cluster: Cluster, operations: Operations, name: str) -> Procedure:
         try:
             return operations.plan(RepairRequest(target), view) if target is not None else None
         except NotAllowed as refusal:
-            kind = refusal.way.kind if refusal.way is not None else None
-            # On a busy machine the member is slow for a while, and that is diagnosed first.
-            slow = refusal.code is Refusal.NO_REPAIR and kind not in (WayKind.REPLACE, WayKind.RESTORE)
-            if not (slow or kind is WayKind.WAIT or "overloaded" in refusal.message):
+            if not is_temporary(refusal):
                 raise
             refusals.append(refusal)
             return None
@@ -70,6 +67,14 @@ def repair_of(cluster: Cluster, operations: Operations, name: str) -> Procedure:
     found = until(planned, lambda: refusals[-1:])
     assert found is not None
     return found
+
+
+def is_temporary(refusal: NotAllowed) -> bool:
+    """Whether a busy machine explains the refusal: a slow member or an overloaded host is diagnosed first."""
+    kind = refusal.way.kind if refusal.way is not None else None
+    if refusal.code is Refusal.NO_REPAIR:
+        return kind not in (WayKind.REPLACE, WayKind.RESTORE)
+    return refusal.code is Refusal.STALE_DATA or kind is WayKind.WAIT
 
 
 def killed(lab: Lab, *words: str) -> None:

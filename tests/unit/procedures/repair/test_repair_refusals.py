@@ -22,6 +22,7 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.repair import member_plan
 from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.refusals import Refusal
+from tests.live.repairing import is_temporary
 from tests.procedures import FakeRunner, FakeWorld, Human, go, plan_of, run
 from tests.views import MIB, NOW, endpoint, gone, healthy, with_endpoints
 
@@ -169,6 +170,21 @@ def test_container_that_is_silent_to_the_api_is_stopped_only_if_its_host_confirm
     step = planned(world).step("end")
     world.ailment = Ailment(on_host, silent)
     assert all(check(world).allowed for check in step.prechecks) is allowed
+
+
+@pytest.mark.parametrize(
+    ("ailment", "temporary"),
+    [
+        (Ailment(replace(FINE, load=9.0), gone(3, Fault.SILENT)), True),
+        (Ailment(replace(FINE, containers=(replace(ENDED, exit_code=2, attempt=9),)), gone(3)), False),
+        (Ailment(FINE, endpoint(3)), False),
+    ],
+    ids=["overloaded", "crash loop", "healthy"],
+)
+def test_live_tests_plan_a_refused_repair_again_only_if_load_explains_it(ailment, temporary):
+    with pytest.raises(NotAllowed) as refused:
+        planned(World(ailment))
+    assert is_temporary(refused.value) is temporary, refused.value
 
 
 class Away(Api):

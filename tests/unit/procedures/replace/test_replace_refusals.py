@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import cast
 
 import pytest
@@ -23,9 +24,11 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import rebuild
 from etcdtui.procedures.replace.checks import others_well
 from etcdtui.procedures.replace.death_evidence import Sign, signs_of, signs_probed, weigh
+from etcdtui.procedures.replace.plan import ReplaceRequest
 from etcdtui.procedures.replace.stop_etcd import state_of
 from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.refusals import Refusal
+from tests.live.guiding import plan_on_fresh_data
 from tests.procedures import FakeRunner, FakeWorld, Human, run
 from tests.replacing import DEAD, NEW, WORD, FakeApi, Situation, one_down, own, tried, willing
 from tests.support.records import record_plan
@@ -58,6 +61,16 @@ THREE = (member(1), member(2), member(3))
 def test_not_planned(view: ClusterView, target: int, words: str) -> None:
     with pytest.raises(NotAllowed, match=words):
         Situation(view).plan(target)
+
+
+def test_live_tests_plan_again_after_stale_data_and_raise_other_refusals() -> None:
+    stale = one_down(members=listed(*THREE, at=NOW - 9))
+    views = iter((stale, stale, healthy()))
+    cluster = SimpleNamespace(look_again=lambda timeout: next(views))
+    operations = SimpleNamespace(plan=lambda request, view: Situation(view).plan(DEAD))
+    with pytest.raises(NotAllowed) as refused:
+        plan_on_fresh_data(cluster, operations, ReplaceRequest(DEAD))
+    assert refused.value.code is Refusal.NOTHING_TO_DO
 
 
 def test_not_the_wrong_one_although_etcd_would_allow_it() -> None:
