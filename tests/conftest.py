@@ -1,4 +1,4 @@
-"""Settings for slow machines."""
+"""Settings for slow machines, and the plugins that every test runs with."""
 
 from __future__ import annotations
 
@@ -9,10 +9,18 @@ import ssl
 import sys
 import traceback
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, given, settings, strategies
 from xdist.scheduler import LoadFileScheduling
+
+pytest_plugins = [
+    "pytester",
+    "tests.support.lab_settings",
+    "tests.support.logged_exceptions",
+    "tests.support.second_run",
+]
 
 settings.register_profile(
     "any machine", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow]
@@ -62,8 +70,10 @@ class LabsBesideOthers(LoadFileScheduling):
         super()._assign_work_unit(node)
 
 
+@functools.cache
 def _has_labs(name: str) -> bool:
-    return "/live/" in name
+    """By the file's text, because the process that schedules imports no test."""
+    return "/live/" in name and "tests.live.labs" in (Path(__file__).parents[1] / name).read_text()
 
 
 @pytest.hookimpl(optionalhook=True)

@@ -10,6 +10,7 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 
+from etcdtui.children.processes import python_environment
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from tests.live.guiding import GONE
@@ -42,7 +43,7 @@ class Victim:
             stdout=subprocess.PIPE,
             text=True,
             cwd=ROOT,
-            env={**os.environ, "PYTHONPATH": str(ROOT)},
+            env=python_environment(),
         )
         assert child.stdout is not None
         try:

@@ -25,7 +25,7 @@ class Lab(demo.Lab):
     def start(self) -> None:
         with self._lock:
             if not self._running:
-                Lab._place = _free_place()
+                Lab._place = take_free_place()
             self._running.add(id(self))
         super().start()
 
@@ -37,7 +37,8 @@ class Lab(demo.Lab):
                 Lab._place.close()
 
 
-def _free_place() -> IO[str]:
+def take_free_place() -> IO[str]:
+    """Waits until another lab may run. Closing the file frees the place."""
     while True:
         for number in range(PLACES):
             place = (Path(tempfile.gettempdir()) / f"etcdtui-tests-{os.getuid()}-{number}").open("w")

@@ -10,10 +10,10 @@ import pytest
 
 from etcdtui.config import clusters
 from etcdtui.drill.demo import Demo
-from etcdtui.lab.demo import Lab
 from etcdtui.procedures.journal.writer import Journal
 from tests.bench.program import environment
 from tests.bench.terminal import Program
+from tests.live.labs import Lab, take_free_place
 from tests.waiting import GIVE_UP, until
 
 pytestmark = pytest.mark.live
@@ -22,7 +22,7 @@ pytestmark = pytest.mark.live
 def test_a_drill_from_its_story_to_its_debrief(tmp_path: Path) -> None:
     home = {**environment(tmp_path), "TMPDIR": str(tmp_path)}
     words = [sys.executable, "-m", "etcdtui", "demo", "--era", "4.12", "--drill", "refused-tokens"]
-    with Program(words, home, columns=80, lines=24) as program:
+    with take_free_place(), Program(words, home, columns=80, lines=24) as program:
         assert program.when("Press enter", timeout=GIVE_UP), program.last_words()
         program.send("\n")
         for words in ("OpenShift 4.12", "WARNING  3/3 healthy", "masternode3: clock is"):

@@ -11,7 +11,7 @@ from etcdtui.lab import runaway
 from tests.live.labs import Lab
 from tests.waiting import until
 
-pytestmark = [pytest.mark.live, pytest.mark.long]
+pytestmark = [pytest.mark.live, pytest.mark.long, pytest.mark.slowness]
 
 
 def test_runaway_controller_is_named_with_resource_and_account(tmp_path):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from itertools import count
 from pathlib import Path
@@ -31,7 +31,7 @@ from etcdtui.procedures.replace.plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Choice, Ending
-from tests.live.guiding import TRIES, willing
+from tests.live.guiding import plan_on_fresh_data, willing
 from tests.live.labs import Lab
 from tests.live.repairing import repair_of
 from tests.waiting import GIVE_UP, until
@@ -81,17 +81,8 @@ class Played:
         """Wait until two sources call them dead, then walk the guide for the first of them to its end."""
         ids = [self.member(name) for name in names]
         self.until(lambda view: all(_dead(view, one) for one in ids))
-        finished = self.walk(self._planned(ids))
+        finished = self.walk(plan_on_fresh_data(self.cluster, self.operations, ReplaceRequest(ids[0], ids)))
         assert finished.ending is Ending.DONE, finished.sentence
-
-    def _planned(self, ids: Sequence[int]) -> Procedure:
-        for _ in range(TRIES):
-            try:
-                return self.operations.plan(ReplaceRequest(ids[0], ids), self.cluster.look_again(GIVE_UP))
-            except NotAllowed as refusal:
-                if "look again first" not in refusal.message:
-                    raise
-        raise AssertionError("what is known is always too old")
 
     def repair_of(self, name: str) -> Procedure:
         return repair_of(self.cluster, self.operations, name)
@@ -254,9 +245,16 @@ WAYS: dict[str, Callable[[Played], None]] = {
 }
 
 
+ABOUT_SLOWNESS = ("timeouts", "busy-night", "second-trouble")
+CASES = [
+    pytest.param(drill, id=drill.name, marks=pytest.mark.slowness if drill.name in ABOUT_SLOWNESS else ())
+    for drill in DRILLS
+]
+
+
 @pytest.mark.drill
 @FOLDERS
-@pytest.mark.parametrize("drill", DRILLS, ids=lambda drill: drill.name)
+@pytest.mark.parametrize("drill", CASES)
 def test_the_cause_is_named_and_the_goal_is_reached(
     drill: Drill, folder: Path | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -265,6 +263,7 @@ def test_the_cause_is_named_and_the_goal_is_reached(
 
 
 @pytest.mark.drill
+@pytest.mark.slowness
 def test_a_drill_that_is_given_up_is_told_by_what_it_lacks(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -250,6 +250,7 @@ def test_a_restart_is_left_alone_until_its_ports_are_free(cluster: Watched) -> N
 
 
 @pytest.mark.long
+@pytest.mark.slowness
 def test_a_member_that_answers_late(cluster: Watched) -> None:
     cluster.lab.do("slow", M3)
     cluster.until(state(MemberState.SLOW))

@@ -17,7 +17,7 @@ import pytest
 
 from etcdtui.children import processes
 from etcdtui.children.etcd_binaries import Binaries
-from etcdtui.children.processes import carrying
+from etcdtui.children.processes import carrying, python_environment
 from etcdtui.errors import Cancelled, ConfigError
 from etcdtui.local_files import LocalFault
 from etcdtui.model.backups.verification import Outcome
@@ -258,7 +258,7 @@ def etcdtui(*words: str) -> subprocess.Popen[str]:
     return subprocess.Popen(
         [sys.executable, "-m", "etcdtui", "rehearse", *words, "--etcd-dir", str(FOUND[NEWEST])],
         cwd=ROOT,
-        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        env=python_environment(),
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         text=True,

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from etcdtui.children.processes import python_environment
 from etcdtui.model.cluster.health import Level
 from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
@@ -64,7 +65,7 @@ class Victim:
             stderr=subprocess.PIPE,
             text=True,
             cwd=ROOT,
-            env={**os.environ, "PYTHONPATH": str(ROOT)},
+            env=python_environment(),
         )
         assert child.stdout is not None and child.stderr is not None
         try:

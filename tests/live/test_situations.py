@@ -168,6 +168,7 @@ def test_a_wrong_certificate_is_told_from_a_dead_member(cluster: Watched) -> Non
     assert code == 1 and {m["name"]: m["fault"] for m in told["members"]}[M2] == "TLS"
 
 
+@pytest.mark.slowness
 def test_a_slow_member_is_slow_and_still_well(cluster: Watched) -> None:
     slow = sorted(others(leader(cluster.look())))[0]
     cluster.lab.do("slow", slow)

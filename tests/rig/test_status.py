@@ -33,6 +33,7 @@ def busy_cores():
         loop.wait()
 
 
+@pytest.mark.slowness
 @pytest.mark.parametrize("runs", [3, pytest.param(20, marks=pytest.mark.drill)])
 def test_first_status_without_ssh_is_healthy_under_load(runs, busy_cores, tmp_path, monkeypatch):
     for number in range(runs):

@@ -176,6 +176,7 @@ async def test_the_cluster_starts_after_the_first_frame() -> None:
     assert seen and "width=0" not in seen[0]
 
 
+@pytest.mark.logs_exception("ValueError")
 async def test_a_defect_in_a_call_is_told_and_ends_nothing() -> None:
     class Broken(fakes.FakeCluster):
         def canonical_health(self) -> tuple[str, str, str]:

@@ -191,6 +191,7 @@ def test_what_could_not_be_done_is_no_bad_argument(
     assert said in told.out + told.err and "defect" not in told.err
 
 
+@pytest.mark.logs_exception("ZeroDivisionError")
 def test_a_defect_is_told_as_one_and_is_no_verdict(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

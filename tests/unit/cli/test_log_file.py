@@ -70,6 +70,7 @@ def test_repetitions_are_dropped_and_changes_are_not(tmp_path) -> None:
     assert [line.split()[-4] for line in lines] == ["up", "up", "down", "down", "up", "up"]
 
 
+@pytest.mark.logs_exception("ValueError")
 def test_a_thread_leaves_its_traceback_without_what_a_foreign_error_quotes(tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(threading, "excepthook", lambda ended: None)
     quoted = "hunter2"

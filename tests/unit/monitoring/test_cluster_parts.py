@@ -227,7 +227,13 @@ class TestWatcher:
         assert b.wait_rounds({counter: time.monotonic() + 60}, GIVE_UP)
         ending.join()
 
-    @pytest.mark.parametrize("error", [Unreachable("m1 is gone."), ValueError("a bug")])
+    @pytest.mark.parametrize(
+        "error",
+        [
+            Unreachable("m1 is gone."),
+            pytest.param(ValueError("a bug"), marks=pytest.mark.logs_exception("ValueError")),
+        ],
+    )
     def test_an_error_is_told_and_the_source_goes_on(self, error: Exception) -> None:
         b = board()
         counter = Counter(b, error)
@@ -235,8 +241,10 @@ class TestWatcher:
         assert b.wait(lambda _: bool(counter.errors), GIVE_UP)
         assert b.wait_rounds({counter: counter.poke()}, GIVE_UP) and counter.rounds >= 2
         counter.close()
+        counter._thread.join(GIVE_UP)  # a last round must not log during the next test
         assert all(isinstance(e, EtcdTuiError) for e in counter.errors)
 
+    @pytest.mark.logs_exception("ValueError")
     def test_a_bug_while_an_error_is_recorded_does_not_stop_it_either(self) -> None:
         class Clumsy(Counter):
             def failed(self, error: EtcdTuiError) -> None:
@@ -249,6 +257,7 @@ class TestWatcher:
         assert b.wait(lambda _: bool(clumsy.errors), GIVE_UP)
         assert b.wait_rounds({clumsy: clumsy.poke()}, GIVE_UP) and clumsy.rounds >= 2
         clumsy.close()
+        clumsy._thread.join(GIVE_UP)
 
 
 class TestSettled:

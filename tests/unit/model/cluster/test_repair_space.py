@@ -151,7 +151,10 @@ def test_interrupted_ones_are_made_again_from_their_records(tmp_path: Path) -> N
         journal = Journal(tmp_path)
         human = Human()
         human.on.append((lambda event: True, lambda engine: engine.leave()))
-        run(made, journal, world=World(healthy(), FakeRunner()), human=human)
+        runner = FakeRunner()
+        runner.on("test", "-x")
+        finished, _ = run(made, journal, world=World(healthy(), runner), human=human)
+        assert finished.ending is Ending.STOPPED, finished.sentence
         again = resume(journal.read(made.id))
         assert [(s.key, s.argv) for s in again.steps] == [(s.key, s.argv) for s in made.steps]
 

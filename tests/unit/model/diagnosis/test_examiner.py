@@ -211,7 +211,12 @@ def test_parts_are_heard_as_they_come() -> None:
 
 
 @pytest.mark.parametrize(
-    "error", [TimedOut("It does not answer."), ValueError("a bug"), EtcdTuiError("sudo wants a password")]
+    "error",
+    [
+        TimedOut("It does not answer."),
+        pytest.param(ValueError("a bug"), marks=pytest.mark.logs_exception("ValueError")),
+        EtcdTuiError("sudo wants a password"),
+    ],
 )
 def test_failures_are_said_in_words(error: Exception) -> None:
     cluster = Cluster()

@@ -698,6 +698,7 @@ def test_a_host_that_refuses_a_connection_is_not_called_unreachable(fault: Fault
     assert one(replace(view, hosts=hosts), "member").sentence == said
 
 
+@pytest.mark.logs_exception("KeyError")
 def test_a_defect_in_one_rule_hides_no_other_finding(monkeypatch: pytest.MonkeyPatch) -> None:
     def disk_shape(view: ClusterView, health: object) -> Any:
         raise KeyError("odd \x1b")

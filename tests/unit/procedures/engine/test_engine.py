@@ -558,6 +558,7 @@ class TestCancel:
         assert finished.ending is Ending.STOPPED
 
 
+@pytest.mark.logs_exception("ZeroDivisionError")
 def test_a_defect_of_ours_is_a_sentence_and_a_traceback_in_the_journal(journal: Journal) -> None:
     def check(world: StepContext) -> CheckResult:
         raise ZeroDivisionError("division by zero")
@@ -569,6 +570,7 @@ def test_a_defect_of_ours_is_a_sentence_and_a_traceback_in_the_journal(journal: 
     assert "Traceback" in errors[0].text("traceback")
 
 
+@pytest.mark.logs_exception("RuntimeError")
 def test_a_screen_that_fails_does_not_end_it(journal: Journal) -> None:
     class Broken(Human):
         def __call__(self, event: object) -> None:

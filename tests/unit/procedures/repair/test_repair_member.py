@@ -95,7 +95,10 @@ def test_an_interrupted_one_is_made_again_from_its_record(tmp_path: Path) -> Non
     made, journal = planned(World(own(containers=(FROZEN,)))), Journal(tmp_path)
     human = Human()
     human.on.append((lambda event: True, lambda engine: engine.leave()))
-    run(made, journal, world=World(own()), human=human)
+    world = World(own(containers=(FROZEN,)))
+    world.runners["masternode3"].on("etcdtui-repair-state", out="state\nmanifest\nkubelet active\nend\n")
+    finished, _ = run(replace(made, lockless=True), journal, world=world, human=human)
+    assert finished.ending is Ending.STOPPED, finished.sentence
     assert resume(journal.read(made.id)).steps[0].argv == made.steps[0].argv
 
 

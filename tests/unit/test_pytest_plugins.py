@@ -1,0 +1,138 @@
+"""The plugins of tests/support, each tried in a pytest of its own."""
+
+import json
+import re
+from pathlib import Path
+
+import pytest
+
+PLUGINS = [f"-ptests.support.{name}" for name in ("lab_settings", "logged_exceptions", "second_run")]
+
+
+@pytest.fixture
+def run_pytest(pytester, monkeypatch):
+    """Returns the names of the tests without failure or error, and of the others."""
+    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[2]))
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+
+    def run(*options):
+        output = pytester.runpytest_subprocess(*PLUGINS, "-rA", *options).stdout.str()
+        passed = set(re.findall(r"^PASSED \S+::(\w+)", output, re.MULTILINE))
+        failed = set(re.findall(r"^(?:FAILED|ERROR) \S+::(\w+)", output, re.MULTILINE))
+        return passed - failed, failed
+
+    return run
+
+
+SWALLOWING = """
+import logging, subprocess, sys
+import pytest
+
+pytestmark = pytest.mark.live
+LOG = "logging.getLogger('etcdtui.engine').error('failed', exc_info=KeyError())"
+THREAD = "threading.Thread(target=lambda: 1 / 0).start()"
+
+def run_child(code):
+    subprocess.run([sys.executable, "-c", f"import etcdtui, logging, threading; {code}"], check=True)
+
+def test_logged(): exec(LOG)
+def test_clean_after_a_failure(): pass
+def test_expected_error_at_info(): logging.getLogger("etcdtui").info("refused", exc_info=KeyError())
+def test_logged_by_a_child(): run_child(LOG)
+def test_thread_of_a_child(): run_child(THREAD)
+
+@pytest.mark.logs_exception("KeyError")
+def test_marked(): exec(LOG)
+
+@pytest.mark.logs_exception("KeyError")
+def test_marked_with_another_beside_it(): exec(LOG); run_child(THREAD)
+
+@pytest.mark.logs_exception("KeyError")
+def test_marked_in_vain(): pass
+"""
+
+
+def test_logged_exception_fails_the_test_unless_it_is_marked(pytester, run_pytest):
+    pytester.makepyfile(SWALLOWING)
+    passed, failed = run_pytest()
+    assert passed == {"test_clean_after_a_failure", "test_expected_error_at_info", "test_marked"}
+    assert failed == {
+        "test_logged",
+        "test_logged_by_a_child",
+        "test_thread_of_a_child",
+        "test_marked_with_another_beside_it",
+        "test_marked_in_vain",
+    }
+
+
+SLOW_CLUSTER = """
+import subprocess, sys
+from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.latency import LatencySeries
+from etcdtui.model.findings.all_rules import find
+from tests.views import endpoint, with_endpoints
+
+def is_called_slow():
+    slow = endpoint(3, serializable=LatencySeries((0.4,) * 10), diskless=LatencySeries((0.4,) * 10))
+    view = with_endpoints(endpoint(1), endpoint(2), slow)
+    return any(finding.code.value == "member-slow" for finding in find(view, judge(view)))
+
+def ask_here_and_in_a_child():
+    code = "import slow_cluster; print(slow_cluster.is_called_slow())"
+    return is_called_slow(), subprocess.check_output([sys.executable, "-c", code]) == b"True\\n"
+"""
+LIVE = """
+import pytest
+from slow_cluster import ask_here_and_in_a_child
+
+pytestmark = pytest.mark.live
+
+def test_wider(): assert ask_here_and_in_a_child() == (False, False)
+
+@pytest.mark.slowness
+def test_slowness(): assert ask_here_and_in_a_child() == (True, True)
+
+def test_wider_again(): assert ask_here_and_in_a_child() == (False, False)
+"""
+UNIT = """
+from slow_cluster import ask_here_and_in_a_child
+
+def test_unit(): assert ask_here_and_in_a_child() == (True, True)
+"""
+
+
+def test_limits_of_slowness_are_wider_only_in_live_tests_of_other_subjects(pytester, run_pytest):
+    pytester.makepyfile(slow_cluster=SLOW_CLUSTER, test_live=LIVE, test_unit=UNIT)
+    assert run_pytest() == ({"test_wider", "test_slowness", "test_wider_again", "test_unit"}, set())
+
+
+TWO_MACHINES = """
+import os
+import pytest
+
+EQUIPPED = "EQUIPPED" in os.environ
+
+def test_quick(): pass
+
+@pytest.mark.live
+def test_live(): pass
+
+@pytest.mark.long
+def test_long(): pass
+
+@pytest.mark.skipif(not EQUIPPED, reason="no sshd")
+def test_skipped_at_first(): pass
+
+if EQUIPPED:
+    def test_not_collected_at_first(): pass
+"""
+
+
+def test_second_run_omits_only_what_passed_in_the_first_and_is_not_live(pytester, run_pytest, monkeypatch):
+    pytester.makepyfile(test_it=TWO_MACHINES)
+    run_pytest("-pxdist.plugin", "-n1", "-m", "not long", "--record-passed=build/passed.json")
+    recorded = json.loads((pytester.path / "build/passed.json").read_text())
+    assert recorded == ["test_it.py::test_live", "test_it.py::test_quick"]
+    monkeypatch.setenv("EQUIPPED", "1")
+    passed, _ = run_pytest("--omit-passed=build/passed.json")
+    assert passed == {"test_live", "test_long", "test_skipped_at_first", "test_not_collected_at_first"}
