@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import logging
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -50,6 +51,8 @@ PEER_PINGS = 12
 WATCH = 1.5  # seconds
 AUDIT = 30.0  # seconds
 _PEER_PAGE = Request("GET", "/raft/probing")  # what etcd's own probes ask for
+
+log = logging.getLogger(__name__)
 
 _T = TypeVar("_T")
 _Measured = tuple[DiskMetrics, tuple[float, ...]]
@@ -128,7 +131,10 @@ def _start(work: Callable[[], _T]) -> Future[_T]:
     def run() -> None:
         try:
             future.set_result(work())
+        except EtcdTuiError as error:
+            future.set_exception(error)
         except Exception as error:
+            log.exception("a part of the profile failed")  # some parts are left out without a word
             future.set_exception(error)
 
     threading.Thread(target=run, name="profile", daemon=True).start()

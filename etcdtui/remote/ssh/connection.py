@@ -308,6 +308,11 @@ def silent(hop: SshTarget, what: str) -> TimedOut:
     )
 
 
+def is_connection_error(exc: BaseException) -> bool:
+    """Whether a network or a server can cause it. Any other exception is a defect."""
+    return isinstance(exc, EtcdTuiError | paramiko.SSHException | EOFError | OSError)
+
+
 def as_error(exc: BaseException, name: str) -> EtcdTuiError:
     """Convert the error of a broken connection into ours."""
     if isinstance(exc, EtcdTuiError):

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable
 
 from etcdtui.errors import AuthFailed, EtcdTuiError, HostKeyChanged, TimedOut, Unreachable
-from etcdtui.remote.ssh.connection import Link, as_error
+from etcdtui.remote.ssh.connection import Link, as_error, is_connection_error
 from etcdtui.text import counted
 
 ENDED = "etcdtui let go of that host"
@@ -116,6 +116,8 @@ class Pool:
         try:
             link = self._connect(self._tell)
         except Exception as exc:
+            if not is_connection_error(exc):
+                log.exception("connecting to %s", self.name)
             failure = as_error(exc, self.name)
             if failure is not exc:
                 failure.__cause__ = exc

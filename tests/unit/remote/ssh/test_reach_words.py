@@ -100,6 +100,25 @@ def test_commands_that_end_because_nobody_waits_any_more_tell_that() -> None:
         pool.acquire(time.monotonic() + GIVE_UP)
 
 
+@pytest.mark.parametrize(
+    "error",
+    [
+        EOFError(),
+        ConnectionResetError(),
+        pytest.param(KeyError("a bug"), marks=pytest.mark.logs_exception("KeyError")),
+    ],
+    ids=lambda error: type(error).__name__,
+)
+def test_failed_connect_logs_a_traceback_only_for_a_defect(error: Exception) -> None:
+    def connect(phase: Any) -> Link:
+        raise error
+
+    pool = Pool("m1", connect)
+    with pytest.raises(Unreachable):
+        pool.acquire(time.monotonic() + GIVE_UP)
+    pool.close()
+
+
 def test_what_was_waited_for_is_a_sentence() -> None:
     done = threading.Event()
 
