@@ -37,7 +37,16 @@ from etcdtui.stores.backup_locations import BackupLocations
 from tests.views import NOW, healthy
 
 QUICK = Intervals(
-    tick=0.02, look=0.01, poll=0.01, backoff=0.05, answer=1.0, again=1.0, stale=0.5, end=1.0, lift=0.2
+    tick=0.02,
+    look=0.01,
+    poll=0.01,
+    backoff=0.05,
+    answer=1.0,
+    again=1.0,
+    stale=0.5,
+    end=1.0,
+    lift=0.2,
+    rollout=0.0,
 )
 JOIN = 10.0  # seconds after which a test fails
 

@@ -7,12 +7,17 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from etcdtui.errors import NotAllowed
+from etcdtui.model.advice.unsettled import list_open_items
 from etcdtui.model.cluster.health import Level, judge
 from etcdtui.monitoring import Cluster
+from etcdtui.openshift.api_objects import ETCD
+from etcdtui.openshift.operator_activity import LEASE
+from etcdtui.openshift.operators import parse_rollout
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.operator.wait import STEADY_RENEWALS
 from etcdtui.procedures.replace.death_evidence import signs_of
 from etcdtui.procedures.replace.operator_steps import GUARD_ON
 from etcdtui.procedures.replace.plan import ReplaceRequest
@@ -178,6 +183,7 @@ def replaced(
         return guided
 
     guided = until(replace_once, "the member never looked dead for long enough")
+    assert_settled(watch)
     whole(watch, operations, target, voters)
     assert "identical keys" in guided.done("hash")
     assert not guard or "guard is on" in guided.done(GUARD_ON)
@@ -193,3 +199,19 @@ def whole(watch: Watched, operations: Operations, gone: int, voters: int = 3) ->
     after = watch.until(lambda seen: seen.health.level is Level.HEALTHY).health
     assert after.quorum.voters == voters, after.sentence
     assert after.member(gone) is None
+
+
+def assert_settled(watch: Watched) -> None:
+    """No restore pod, rollout or disabled guard, and none of them comes while the operator keeps working."""
+    api = watch.cluster.objects()
+    revision = parse_rollout(api.get(ETCD)).latest
+    renewals = set()
+
+    def count_renewals() -> int:
+        renewals.add(api.get(LEASE)["spec"]["renewTime"])
+        return len(renewals)
+
+    until(lambda: count_renewals() > STEADY_RENEWALS)
+    rollout = parse_rollout(api.get(ETCD))
+    assert rollout.done and rollout.latest == revision, rollout
+    assert list_open_items(watch.cluster.look_again(GIVE_UP)) == ()

@@ -118,6 +118,10 @@ def silence_crictl(scene: Restore) -> None:
     scene.host.state.append("no-runtime")
 
 
+def start_installer(scene: Restore) -> None:
+    scene.host.state.append("installer")
+
+
 def mount_data_folder(scene: Restore) -> None:
     scene.host.state.append("apart")
 
@@ -193,6 +197,10 @@ def restart_etcd_of_other_host(scene: Restore) -> None:
     scene.hosts["masternode4"].state.append("running etcd")
 
 
+def start_installer_on_other_host(scene: Restore) -> None:
+    scene.hosts["masternode4"].state.append("installer")
+
+
 def create_data_on_other_host(scene: Restore) -> None:
     scene.hosts["masternode4"].paths[DATA] = OLD
 
@@ -226,10 +234,18 @@ EVERY_RESTORE = {
     "check": (make_read_only, disconnect_other_host, regain_quorum, fill_disk, change_script),
     "off *": OFF_HOST,
     "begin": (regain_quorum,),
-    "stop etcd *": (swap_machine, regain_quorum),
+    "stop etcd *": (swap_machine, regain_quorum, start_installer),
     "aside *": (swap_machine, restart_etcd, silence_crictl, mount_data_folder),
     "safe": (swap_machine, restart_etcd),
-    "restore": (swap_machine, restart_etcd, *OTHER_HOST, *OFF_HOST, *SAFETY_COPY),
+    "restore": (
+        swap_machine,
+        restart_etcd,
+        start_installer,
+        start_installer_on_other_host,
+        *OTHER_HOST,
+        *OFF_HOST,
+        *SAFETY_COPY,
+    ),
 }
 ETCD_ONLY = EVERY_RESTORE | {
     "deliver": (swap_machine,),
@@ -249,7 +265,8 @@ QUORUM = EVERY_RESTORE | {
 }
 UNDO = {
     "begin": (keep_script_running, add_member_on_new_host, wipe_other_host),
-    "stop *": (swap_machine,),
+    "stop etcd *": (swap_machine, start_installer),
+    "stop kube-*": (swap_machine,),
     "aside *": ALL_PODS["aside *"],
     "file *": (swap_machine,),
     "data *": (swap_machine, restart_etcd_of_other_host, restart_api_server, create_data),

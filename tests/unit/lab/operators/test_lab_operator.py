@@ -1,52 +1,60 @@
-"""What the lab's operators decide: when a revision is made, where it goes first, when nothing may move."""
+"""The rules of the simulated operators, each as the real one of OpenShift 4.20 has it."""
 
 from __future__ import annotations
 
-from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
-from etcdtui.lab import paths as places
 from etcdtui.lab.members import Member
-from etcdtui.lab.object_store import MACHINE_SETS, MACHINES, Store
+from etcdtui.lab.object_store import LEASES, MACHINE_SETS, MACHINES, SECRETS, Store
+from etcdtui.lab.operators import leader_election
 from etcdtui.lab.operators import machine_set as machineset
 from etcdtui.lab.operators import quorum_guard as guard
-from etcdtui.lab.operators.rollout import Rollout, Ways, revisions_message
-from etcdtui.lab.timing import Pace
+from etcdtui.lab.operators.rollout import RolloutStatus
+from etcdtui.lab.releases import ERAS
+from etcdtui.openshift.api_objects import ETCD
+from etcdtui.openshift.operators import redeployment
+from tests.support.operated_cluster import NAMES, ONE, THREE, TWO, OperatedCluster
 
-M = [Member(id, f"masternode{id}", f"https://127.0.0.1:{id}", False) for id in ("1", "2", "3")]
+M = [Member(id, f"masternode{id}", f"https://127.0.0.1:{id}", False) for id in "12345"]
+
+
+@pytest.fixture
+def cluster():
+    return OperatedCluster()
 
 
 @pytest.mark.parametrize(
-    ("current", "latest", "said"),
+    ("current", "latest", "message"),
     [
         ({"a": 7, "b": 7}, 7, "2 nodes are at revision 7"),
         ({"a": 7, "b": 7}, 8, "2 nodes are at revision 7; 0 nodes have achieved new revision 8"),
-        ({"a": 7, "b": 8, "c": 7}, 8, "2 nodes are at revision 7; 1 nodes are at revision 8"),
-        ({"a": 0, "b": 8}, 8, "1 nodes are at revision 0; 1 nodes are at revision 8"),
+        ({"a": 7, "b": 8, "c": 7}, 8, "2 nodes are at revision 7; 1 node is at revision 8"),
+        ({"a": 0, "b": 8}, 8, "1 node is at revision 0; 1 node is at revision 8"),
     ],
 )
-def test_how_many_nodes_are_where(current: dict[str, int], latest: int, said: str) -> None:
-    assert revisions_message(current, latest) == said
+def test_rollout_message_counts_nodes_by_revision(current, latest, message):
+    assert RolloutStatus(latest, current, None, {}).message == message
 
 
 @pytest.mark.parametrize(
-    ("members", "healthy", "said"),
+    ("release", "members", "healthy", "message"),
     [
-        (M, "123", ""),
-        (M, "12", "quorum of 2 and 2 healthy members which is not fault tolerant"),
-        (M[:2], "12", "quorum of 2 which is not fault tolerant"),
-        (M[:1], "1", "quorum of 1 which is not fault tolerant"),
-        ([*M[:2], Member("3", "", "https://x", True)], "12", "quorum of 2 and 2 healthy members"),
+        ("4.16", M[:3], "123", ""),
+        ("4.16", M[:3], "12", "quorum of 2 and 2 healthy members which is not fault tolerant"),
+        ("4.16", M[:2], "12", "quorum of 2 which is not fault tolerant"),
+        ("4.16", M[:1], "1", "quorum of 1 which is not fault tolerant"),
+        ("4.19", M[:1], "1", "found 1 healthy member(s) out of the 3 required by the HAScalingStrategy"),
+        ("4.19", M, "123", "quorum of 3 and 3 healthy members which is not fault tolerant"),
+        ("4.19", M, "1234", ""),
+        ("4.5", M[:1], "1", ""),
     ],
 )
-def test_the_guard_counts_what_one_more_loss_would_leave(
-    members: list[Member], healthy: str, said: str
-) -> None:
-    why = guard.intolerant(members, lambda name: name[-1] in healthy)
-    assert said in why if said else not why
+def test_guard_refuses_if_no_failure_is_tolerated(release, members, healthy, message):
+    spec = {"observedConfig": {"controlPlane": {"replicas": 3}}}
+    refusal = guard.explain_refusal(ERAS[release], spec, members, lambda member: member.id in healthy)
+    assert message in refusal if message else not refusal
 
 
 @pytest.mark.parametrize(
@@ -64,74 +72,90 @@ def test_the_guard_is_off_by_its_own_word_only(spec: dict[str, Any], off: bool) 
     assert guard.overridden(spec) is off
 
 
-class Cluster:
-    """Three hosts and one kind of pod, whose installer works at once."""
-
-    def __init__(self) -> None:
-        made = places.plan(Path("/lab"), nodes=3, identity="x", user="core", version="3.5.1")
-        self.plan = made
-        self.ready = {node.name: True for node in made.nodes}
-        self.well = {node.name: 7 for node in made.nodes}
-        self.wanted: Any = "a"
-        self.why = ""
-        self.heals = True
-        self.done: list[tuple[str, int]] = []
-        fleet: Any = SimpleNamespace(
-            find=lambda name: SimpleNamespace(
-                ready=self.ready[name], node=next(n for n in made.nodes if n.name == name)
-            )
-        )
-        ways = Ways(
-            lambda: self.wanted,
-            lambda: self.why,
-            lambda applied, node: True,
-            self.install,
-            lambda node, revision: self.well.get(node.name) == revision,
-        )
-        self.rollout = Rollout(fleet, lambda: self.plan, Pace().scaled(0), 7, ways)
-
-    def install(self, node: places.Node, revision: int) -> None:
-        self.done.append((node.name, revision))
-        if self.heals:
-            self.well[node.name] = revision
-
-    def run(self) -> list[str]:
-        for _ in range(20):
-            self.rollout.step()
-        return [name for name, _ in self.done]
+def test_untouched_cluster_gets_no_revision(cluster):
+    assert cluster.stays_calm() and cluster.events == []
 
 
-def test_a_change_goes_from_node_to_node() -> None:
-    cluster = Cluster()
-    assert cluster.run() == []
-    cluster.wanted = "b"
-    assert cluster.run() == ["masternode1", "masternode2", "masternode3"]
-    assert cluster.rollout.message == "3 nodes are at revision 8" and cluster.rollout.done
+def test_forced_redeployment_restarts_one_node_after_another(cluster):
+    cluster.patch(ETCD, redeployment("test"))
+    cluster.advance_until(
+        lambda: not cluster.members() or (cluster.rollout.latest == 8 and cluster.rollout.done)
+    )
+    assert cluster.events == [("install", name, 8) for name in NAMES] and cluster.stays_calm()
 
 
-def test_what_runs_badly_comes_first_and_what_is_gone_waits() -> None:
-    cluster = Cluster()
-    cluster.wanted, cluster.well["masternode3"], cluster.ready["masternode1"] = "b", 0, False
-    assert cluster.run() == ["masternode3", "masternode2"]
-    assert cluster.rollout.message == "1 nodes are at revision 7; 2 nodes are at revision 8"
-    cluster.ready["masternode1"] = True
-    assert cluster.run()[-1] == "masternode1"
+def test_guard_blocks_a_restored_member_even_if_a_redeployment_is_forced(cluster):
+    cluster.restore()
+    cluster.patch(ETCD, redeployment("test"))
+    cluster.advance(1800)
+    assert (cluster.rollout.latest, cluster.events) == (7, [])
+    assert "found 1 healthy member(s)" in cluster.condition("RevisionControllerDegraded")["message"]
+    assert "didn't show up" in cluster.condition("MissingStaticPodControllerDegraded")["message"]
 
 
-def test_one_that_does_not_become_well_holds_up_the_others() -> None:
-    cluster = Cluster()
-    cluster.wanted, cluster.heals = "b", False
-    assert cluster.run() == ["masternode1"]
-    assert cluster.rollout.targets == {"masternode1": 8} and not cluster.rollout.done
-
-
-def test_the_guard_keeps_a_revision_from_being_made() -> None:
-    cluster = Cluster()
-    cluster.wanted, cluster.why = "b", "not now"
-    assert cluster.run() == [] and cluster.rollout.blocked == "not now"
+def test_guard_is_not_asked_during_a_rollout_such_as_that_to_a_new_node(cluster):
+    cluster.dead.add(THREE)
+    cluster.remove_member(THREE)
+    cluster.delete_node(THREE)
+    cluster.advance(600)
     assert cluster.rollout.latest == 7
-    cluster.why = ""
-    assert len(cluster.run()) == 3 and not cluster.rollout.blocked
+    cluster.rebuild(THREE)
+    cluster.advance_until(lambda: ("promote", THREE) in cluster.events)
+
+
+def test_each_change_of_the_voters_makes_a_revision_and_the_installer_precedes_the_learner(cluster):
+    cluster.turn_guard(off=True)
+    cluster.stop(THREE)
+    cluster.remove_member(THREE)
+    cluster.advance(900)
+    joining = [("install", THREE, 8), ("add", THREE), ("promote", THREE)]
+    assert cluster.events[:3] == joining
+    assert cluster.rollout.latest == 9 and ("install", THREE, 9) in cluster.events and cluster.stays_calm()
+
+
+def test_certificates_are_issued_only_after_a_rollout_and_cause_another(cluster):
+    cluster.patch(ETCD, redeployment("test"))
+    cluster.advance_until(lambda: not cluster.rollout.done)
+    cluster.delete_secrets(TWO)
+    cluster.advance_until(lambda: cluster.rollout.done)
+    assert f"etcd-peer-{TWO}" not in cluster.store.names(SECRETS)
+    cluster.advance(900)
+    assert cluster.rollout.latest == 9 and f"etcd-peer-{TWO}" in cluster.store.names(SECRETS)
+
+
+def test_installer_waits_for_a_dead_node_until_its_node_is_deleted(cluster):
+    cluster.restore(dead=(TWO, THREE))
+    cluster.turn_guard(off=True)
+    cluster.advance(1800)
+    assert cluster.rollout.target == (TWO, 8) and cluster.events == []
+    cluster.delete_node(TWO)
+    cluster.delete_node(THREE)
+    cluster.advance_until(lambda: cluster.pods[ONE][0])
+
+
+def test_installer_that_has_started_writes_its_manifest_without_the_api(cluster):
+    cluster.patch(ETCD, redeployment("test"))
+    cluster.advance_until(lambda: cluster.rollout.target)
+    cluster.advance(2)
+    cluster.api_is_up = False
+    cluster.stop(ONE)
+    cluster.advance(60)
+    assert cluster.events == [("install", ONE, 8)]
+
+
+def test_failed_member_is_reported_after_a_delay_in_the_revision_controller_too(cluster):
+    cluster.dead.add(THREE)
+    lag = cluster.advance_until(lambda: THREE in cluster.condition("EtcdMembersAvailable")["message"])
+    assert 25 <= lag <= 100
+    assert cluster.condition("RevisionControllerDegraded")["status"] == "True"
+
+
+def test_status_and_lease_stay_as_they_were_for_minutes_after_an_outage(cluster):
+    before = cluster.store.find(LEASES, leader_election.NAME)
+    cluster.restore()
+    silence = cluster.advance_until(lambda: cluster.store.find(LEASES, leader_election.NAME) != before)
+    assert 150 <= silence <= 180
+    assert cluster.condition("EtcdMembersAvailable")["message"] == "3 members are available"
 
 
 def test_a_machine_set_replaces_what_is_deleted_once() -> None:

@@ -1,35 +1,27 @@
-"""The restore of OpenShift 4.18 and newer: etcd alone is stopped, and rolls out by itself."""
+"""The restore of OpenShift 4.18 and newer: etcd alone is stopped."""
 
 from __future__ import annotations
 
 import subprocess
-from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, cast
+from typing import Any
 
 import pytest
 
 from etcdtui.lab import tree
 from etcdtui.lab.releases import ERAS
-from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.openshift.api_objects import ETCD, OPERATORS
-from etcdtui.openshift.quorum_guard import GUARD
 from etcdtui.procedures.engine.procedure import (
     HostCommand,
     HostJob,
-    LocalWork,
     Procedure,
-    Reporter,
     Step,
-    StepContext,
 )
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.host_state import all_stopped
 from etcdtui.procedures.restore.script_output import heard
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.restore.survey import Survey
-from tests.procedures import FakeWorld
 from tests.support.records import rebuild_from_record
 from tests.unit.procedures.restore.test_restore_plan import (
     keys,
@@ -40,8 +32,7 @@ from tests.unit.procedures.restore.test_restore_plan import (
     step_of,
     survivors,
 )
-from tests.unit.procedures.restore.test_restore_steps import Host, Place, Quiet, place
-from tests.views import endpoint, gone, healthy
+from tests.unit.procedures.restore.test_restore_steps import Host, Place, place
 
 __all__ = ["place"]
 
@@ -71,11 +62,12 @@ def test_etcd_alone_is_stopped_by_the_hosts_own_script() -> None:
     steps = [key for key in keys(made()) if not key.startswith("accept")]
     assert steps[:5] == ["check", "prove", "deliver", "fresh", "without"]
     assert steps[5:] == [
-        "begin",
+        *("no rollout", "begin"),
         *("stop etcd masternode1", "aside masternode1", "stop etcd masternode2", "aside masternode2"),
         *("stop etcd masternode3", "safe", "restore", "etcd", "keys", "api"),
         *("asking", "approve client", "nodes", "approve serving"),
-        *("redeploy etcd", "members", "stable", "approve late", "whole", "write", "past", "watchers"),
+        *("guard off", "redeploy etcd", "members", "guard on", "stable"),
+        *("approve late", "whole", "write", "past", "watchers"),
         *("take", "verify", "bring", "prove anew", "manifest", "report"),
     ]
     stop = step_of(made(), "stop etcd masternode1")
@@ -180,109 +172,3 @@ def test_the_revision_stays_where_the_script_takes_it_from(newest: Place) -> Non
     data = newest.one.at("/var/lib/etcd/member").parent
     assert {p.name for p in data.iterdir()} == {"member", "revision.json"}
     assert Path(newest.decided.safety_copy, "revision.json").read_text() == '{"maxRaftIndex": 900}'
-
-
-# -- the rollout
-
-
-class Operators:
-    """The API after a restore. ``moves`` is called before each look at etcd's operator."""
-
-    def __init__(self, moves: Callable[[Operators], None] = lambda api: None) -> None:
-        self.moves, self.reason, self.guard, self.latest = moves, "", "", 7
-        self.nodes = dict.fromkeys(NODES, 7)
-        self.world = FakeWorld(healthy(endpoints=(endpoint(1), gone(2), gone(3))))
-        self.world.objects = lambda: self  # type: ignore[method-assign, assignment, return-value]
-        self.unsettled: list[str] = []
-
-    def whole(self) -> None:
-        self.latest = 8
-        self.nodes = dict.fromkeys(NODES, 8)
-        self.world.shown = healthy()
-
-    def get(self, path: str) -> dict[str, Any]:
-        assert path == ETCD
-        self.moves(self)
-        statuses = [{"nodeName": n, "currentRevision": at} for n, at in self.nodes.items()]
-        told = {"type": "TargetConfigControllerDegraded", "status": "True", "message": self.guard}
-        return {
-            "spec": {"forceRedeploymentReason": self.reason},
-            "status": {
-                "latestAvailableRevision": self.latest,
-                "nodeStatuses": statuses,
-                "conditions": [told] if self.guard else [],
-            },
-        }
-
-    def get_list(self, path: str) -> list[dict[str, Any]]:
-        assert path == OPERATORS
-        name = self.unsettled.pop(0) if self.unsettled else ""
-        told = {"Available": "True", "Progressing": str(bool(name)), "Degraded": "False"}
-        conditions = [{"type": k, "status": v, "message": "rolling"} for k, v in told.items()]
-        return [{"metadata": {"name": name or "etcd"}, "status": {"conditions": conditions}}]
-
-    def patch(self, path: str, body: dict[str, Any]) -> dict[str, Any]:
-        self.reason = body["spec"]["forceRedeploymentReason"]
-        return {}
-
-
-def work(api: Operators, key: str, monkeypatch: pytest.MonkeyPatch) -> tuple[CheckResult, list[str]]:
-    monkeypatch.setattr(etcd_only, "PAUSE", 0.0)
-    step, quiet = step_of(made(), key), Quiet()
-    assert isinstance(step.action, LocalWork)
-    return step.action.run(cast(StepContext, api.world), cast(Reporter, quiet)), quiet.said
-
-
-def clocked(api: Operators, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Each look at the clock takes ten seconds."""
-    now = iter(range(0, 1_000_000, 10))
-    monkeypatch.setattr(api.world, "now", lambda: float(next(now)))
-
-
-def test_a_rollout_that_comes_by_itself_is_not_asked_for(monkeypatch: pytest.MonkeyPatch) -> None:
-    looks = iter(range(100))
-    api = Operators(lambda api: api.whole() if next(looks) == 3 else None)
-    verdict, said = work(api, "redeploy etcd", monkeypatch)
-    assert verdict.allowed and api.reason == ""
-    assert any("of 3 members are healthy; " in line for line in said)
-
-
-def test_one_that_does_not_come_is_asked_for_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    api = Operators(lambda api: api.whole() if api.reason else None)
-    clocked(api, monkeypatch)
-    verdict, said = work(api, "redeploy etcd", monkeypatch)
-    assert verdict.allowed and api.reason == f"recovery-{decided().stamp}-from-7"
-    assert any("No progress for 5 minutes" in line for line in said)
-
-
-def test_a_guard_that_holds_it_is_named_with_the_command(monkeypatch: pytest.MonkeyPatch) -> None:
-    api = Operators()
-    api.guard = "etcd cluster has quorum of 1 which is not fault tolerant"
-    clocked(api, monkeypatch)
-    verdict, _ = work(api, "redeploy etcd", monkeypatch)
-    assert not verdict.allowed and "The quorum guard blocks it" in verdict.reason
-    assert GUARD in verdict.reason and "try this step again" in verdict.reason
-
-
-def test_the_operators_have_to_stay_settled(monkeypatch: pytest.MonkeyPatch) -> None:
-    api = Operators()
-    api.unsettled = ["etcd", "", "kube-apiserver"]
-    clocked(api, monkeypatch)
-    verdict, said = work(api, "stable", monkeypatch)
-    assert verdict.allowed and "kube-apiserver is progressing: rolling." in said
-    assert said[-1] == "All operators are stable; they must stay so for 60 s."
-
-
-def test_an_operator_that_never_settles_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
-    api = Operators()
-    api.unsettled = ["network"] * 10_000
-    clocked(api, monkeypatch)
-    verdict, _ = work(api, "stable", monkeypatch)
-    assert not verdict.allowed and "network is progressing" in verdict.reason
-
-
-def test_without_a_kubeconfig_the_human_waits_and_is_told_how() -> None:
-    told = replace(decided(), api=False)
-    steps = etcd_only.rollout(told)
-    assert [s.key for s in steps] == ["by hand"]
-    assert "oc adm wait-for-stable-cluster" in steps[0].why and "forceRedeploymentReason" in steps[0].why

@@ -1,0 +1,294 @@
+"""The simulated etcd operator on a cluster in memory, with OpenShift's real delays on a clock that jumps.
+
+The cluster is also the context of a step, so that the product's waits can be tried against it.
+"""
+
+import threading
+from dataclasses import replace
+from pathlib import Path
+from types import SimpleNamespace
+
+from etcdtui.errors import NotFound, Unreachable
+from etcdtui.lab import paths
+from etcdtui.lab.api.writes import merge
+from etcdtui.lab.hosts.certificates import Authority
+from etcdtui.lab.members import Member as LabMember
+from etcdtui.lab.metadata import written
+from etcdtui.lab.object_store import CONFIG_MAPS, ETCDS, LEASES, SECRETS, Store
+from etcdtui.lab.operators import conditions
+from etcdtui.lab.operators.environment import NodeState
+from etcdtui.lab.operators.etcd import EtcdOperator
+from etcdtui.lab.operators.rollout import read_status
+from etcdtui.lab.operators.secrets import Keyring
+from etcdtui.lab.releases import ERAS
+from etcdtui.lab.timing import Pace
+from etcdtui.model.members import MemberList
+from etcdtui.model.readings import Reading
+from etcdtui.openshift import api_objects, quorum_guard
+from etcdtui.openshift.operators import secret_names
+from etcdtui.procedures.engine.procedure import LocalWork
+from tests import views
+
+REAL_PACE = Pace(install=30, settle=9, sign=20, report=50, renew=26, takeover=170)
+START_SECONDS = 20  # until a new etcd container answers
+FIRST_REVISION = 7
+RESOURCES = {"etcds": ETCDS, "secrets": SECRETS, "configmaps": CONFIG_MAPS, "leases": LEASES}
+NAMES = views.NAMES
+ONE, TWO, THREE = NAMES
+
+
+class DatedStore(Store):
+    def __init__(self, clock):
+        super().__init__()
+        self._clock = clock
+
+    def create(self, resource, document):
+        metadata = {**document["metadata"], "creationTimestamp": written(self._clock())}
+        return super().create(resource, {**document, "metadata": metadata})
+
+
+class OperatedCluster:
+    """``events``: what the operator did, as ("install", node, revision), ("add", node), ("promote", node)."""
+
+    def __init__(self, release="newest", pace=REAL_PACE):
+        self.time = views.NOW
+        self.hosts = {
+            name: paths.Node(name, Path("/nowhere"), 2379, 2380, 9978, 22, address=f"192.168.50.{number}")
+            for number, name in enumerate(NAMES, 10)
+        }
+        self.node_names, self.dead = list(NAMES), set()
+        self.pods = {name: (FIRST_REVISION, 0.0) for name in NAMES}  # revision (0: a restore's), start
+        self.member_list = [self._make_member(name, 0xA1 + n) for n, name in enumerate(NAMES)]
+        self.events, self.forbidden, self.api_is_up = [], set(), True
+        self.other_operators = {}  # name -> its condition that is true besides Available
+        self._next_id = 0xB1
+        self.store = DatedStore(self.now)
+        spec = {"observedConfig": {"controlPlane": {"replicas": 3}}}
+        self.store.create(ETCDS, {"metadata": {"name": "cluster"}, "spec": spec})
+        keyring = Keyring(self.store, Authority("signer"))
+        for node, kind in keyring.list_missing(list(self.hosts.values())):
+            keyring.issue(node, kind)
+        keyring.collect(list(self.hosts.values()))
+        self.operator = EtcdOperator(self.store, self, self, keyring, ERAS[release], pace, self.now)
+        self.operator.adopt(FIRST_REVISION)
+        self.advance(1)
+
+    # -- time
+
+    def now(self):
+        return self.time
+
+    def advance(self, seconds):
+        for _ in range(int(seconds)):
+            self.time += 1
+            self.operator.step(api_is_up=self.api_is_up)
+
+    def advance_until(self, condition, limit=3600):
+        for seconds in range(limit):
+            if condition():
+                return seconds
+            self.advance(1)
+        raise AssertionError(f"not within {limit} s: {self.rollout}, {self.events}")
+
+    def wait_for(self, check, limit=3600):
+        """Poll a check every 5 s, as the engine would. Returns its results, of which the last may allow."""
+        results = [check(self)]
+        for _ in range(limit // 5):
+            if results[-1].allowed:
+                break
+            self.advance(5)
+            results.append(check(self))
+        return results
+
+    def run_step(self, step):
+        """Its work and its verification, unless it is skipped. Returns the last result, and all texts."""
+        texts = []
+        if step.skip_if and (result := step.skip_if(self)).allowed:
+            return result, texts
+        if isinstance(step.action, LocalWork):
+            cancelled = threading.Event()
+            cancelled.wait = lambda seconds: self.advance(5)
+            report = SimpleNamespace(
+                say=texts.append, cancelled=cancelled, waited=lambda: None, before_change=lambda: None
+            )
+            result = step.action.run(self, report)
+            if not result.allowed or not step.verify:
+                return result, texts
+        results = self.wait_for(step.verify.check)
+        return results[-1], [*texts, *(result.reason for result in results)]
+
+    # -- what happens to it
+
+    def stop(self, name):
+        """As disable-etcd.sh."""
+        del self.pods[name]
+
+    def remove_member(self, name):
+        self.member_list = [m for m in self.member_list if m.peer_url != self.hosts[name].peer_url]
+
+    def delete_node(self, name):
+        self.node_names.remove(name)
+        self.pods.pop(name, None)
+
+    def rebuild(self, name):
+        self.dead.discard(name)
+        self.node_names = sorted({*self.node_names, name})
+
+    def delete_secrets(self, name):
+        for secret in secret_names(name):
+            self.store.delete(SECRETS, secret)
+
+    def turn_guard(self, *, off):
+        self.patch(api_objects.ETCD, quorum_guard.off() if off else quorum_guard.on(None))
+
+    def restore(self, *, dead=()):
+        """The first node runs a restore pod alone, after an outage. The others are stopped, or ``dead``."""
+        self.dead |= set(dead)
+        self.pods = {name: pod for name, pod in self.pods.items() if name in dead} | {ONE: (0, 0.0)}
+        self.member_list = []
+        self.advance(120)
+        self.member_list = [self._make_member(ONE, 0xC1)]
+
+    @property
+    def rollout(self):
+        return read_status(self.store.find(ETCDS, "cluster"))
+
+    def condition(self, kind):
+        found = self.store.find(ETCDS, "cluster")["status"]["conditions"]
+        return next((condition for condition in found if condition["type"] == kind), None)
+
+    def stays_calm(self):
+        """Whether the operator does nothing more, and all three run its usual pod."""
+        before = (self.rollout, len(self.events))
+        self.advance(900)
+        same = before == (self.rollout, len(self.events)) and len(self.members()) == len(NAMES)
+        return same and all(self.pods[name][0] == self.rollout.latest for name in NAMES)
+
+    # -- etcd and the pods, for the operator
+
+    def _make_member(self, name, number, *, learner=False):
+        return LabMember(f"{number:x}", name, self.hosts[name].peer_url, learner)
+
+    def _runs(self, name):
+        return name in self.pods and name not in self.dead and self.time - self.pods[name][1] >= START_SECONDS
+
+    def members(self):
+        voters = [member for member in self.member_list if not member.learner]
+        return tuple(self.member_list) if 2 * sum(self._runs(m.name) for m in voters) > len(voters) else ()
+
+    def well(self, member):
+        return not member.learner and self._runs(member.name) and bool(self.members())
+
+    def post(self, name, path, body):
+        if path.endswith("/add"):
+            node = next(node for node in self.hosts.values() if node.peer_url in body["peerURLs"])
+            self.member_list.append(self._make_member(node.name, self._next_id, learner=True))
+            self._next_id += 1
+            self.events.append(("add", node.name))
+        else:
+            self.member_list[-1] = replace(self.member_list[-1], learner=False)
+            self.events.append(("promote", self.member_list[-1].name))
+        return {}
+
+    def read_nodes(self):
+        healthy = {member.name for member in self.member_list if self.well(member)}
+        return tuple(
+            NodeState(
+                self.hosts[name],
+                self.pods[name][0] if name in self.pods else None,
+                name in healthy,
+                awaits_member=self._runs(name),
+                not_ready_since=written(views.NOW) if name in self.dead else "",
+            )
+            for name in self.node_names
+        )
+
+    def start_installer(self, node):
+        return node.name not in self.dead
+
+    def finish_installer(self, node, revision, all_nodes):
+        self.pods[node.name] = (revision, self.time)
+        self.events.append(("install", node.name, revision))
+
+    # -- the API and the view, for the product
+
+    def objects(self):
+        return self
+
+    def fact(self, step, name):
+        return None
+
+    def look_again(self, timeout):
+        return self.view()
+
+    def _require_api(self):
+        if not self.api_is_up or not self.members():
+            raise Unreachable("The API does not answer.")
+
+    def get(self, path):
+        self._require_api()
+        *_, plural, name = path.split("/")
+        readable = plural in RESOURCES and plural not in self.forbidden
+        found = self.store.find(RESOURCES[plural], name) if readable else None
+        if found is None:
+            raise NotFound(f"The API has no {path}.")
+        if plural == "leases":  # the operator writes the time of this machine
+            found["spec"]["renewTime"] = written(self._date_lease(found["metadata"]["resourceVersion"]))
+        return found
+
+    def _date_lease(self, version):
+        if getattr(self, "_lease", ("", 0))[0] != version:
+            self._lease = (version, self.time)
+        return self._lease[1]
+
+    def patch(self, path, body):
+        self._require_api()
+        return self.store.change(ETCDS, "cluster", lambda resource: merge(resource, body))
+
+    def get_list(self, path, query=()):
+        self._require_api()
+        if path == api_objects.NODES:
+            return [self._describe_node(name) for name in self.node_names]
+        if path == api_objects.PODS:
+            return [self._describe_pod(state) for state in self.read_nodes() if state.name in self.pods]
+        if path != api_objects.OPERATORS:
+            return []
+        summary = conditions.summarize(self.get(api_objects.ETCD)["status"]["conditions"])
+        by_name = {"etcd": conditions.merge_reports([], summary)}
+        for name, kind in self.other_operators.items():
+            by_name[name] = [
+                {"type": one, "status": "True", "message": "rolling"} for one in ("Available", kind)
+            ]
+        return [
+            {"metadata": {"name": name}, "status": {"conditions": found}} for name, found in by_name.items()
+        ]
+
+    def _describe_node(self, name):
+        ready = {"type": "Ready", "status": str(name not in self.dead)}
+        labels = {"node-role.kubernetes.io/master": ""}
+        return {"metadata": {"name": name, "labels": labels}, "status": {"conditions": [ready]}}
+
+    def _describe_pod(self, state):
+        command = ["etcd"] if state.pod_revision else ["etcd", "--force-new-cluster"]
+        return {
+            "metadata": {"name": f"etcd-{state.name}"},
+            "spec": {"nodeName": state.name, "containers": [{"name": "etcd", "command": command}]},
+            "status": {"phase": "Running", "containerStatuses": [{"name": "etcd", "ready": state.pod_ready}]},
+        }
+
+    def view(self):
+        members, endpoints = [], []
+        leader_id = next((int(m.id, 16) for m in self.member_list if self.well(m)), 0)
+        for member in self.member_list:
+            number, member_id = NAMES.index(member.name) + 1, int(member.id, 16)
+            members.append(views.member(number, id=member_id, learner=member.learner))
+            status = views.status(number, member_id=member_id, leader_id=leader_id)
+            up = views.endpoint(number, member_id=member_id, status=Reading(status, views.NOW))
+            endpoints.append(up if self.well(member) else replace(views.gone(number), member_id=member_id))
+        try:
+            api = Reading(api_objects.collect(self.get_list, self.get), views.NOW)
+        except Unreachable:
+            api = Reading()
+        listing = Reading(MemberList(0xC1, tuple(members), leader_id), views.NOW)
+        hosts = tuple(replace(views.host(n), facts=Reading()) for n in (1, 2, 3))
+        return views.healthy(members=listing, endpoints=tuple(endpoints), api=api, hosts=hosts)
