@@ -97,7 +97,8 @@ def take_profile(
     busy = [row for row, one in zip(rows, members, strict=True) if one.metrics and writes_much(one.metrics)]
     writes = early.result() if _has_result(early) else None
     if busy and writes is None:
-        writes = _watch_writes(through[busy[0].member.id], busy[0])
+        late = _start(partial(_watch_writes, through[busy[0].member.id], busy[0]))
+        writes = None if late.exception() else late.result()
     return Profile(clock(), tuple(members), tuple(links), writes)
 
 
@@ -119,8 +120,8 @@ def read_audit(cluster: ProbedCluster, clock: Callable[[], float]) -> Audit:
     for future in [_start(partial(read, host.name)) for host in cluster.view().hosts]:
         try:
             outputs.append(future.result())
-        except EtcdTuiError as error:
-            unread.append(error.message)
+        except Exception as error:
+            unread.append(_explain_error(error).message)
     return audit_log.parse_audit(outputs, clock(), tuple(unread))
 
 
@@ -131,10 +132,9 @@ def _start(work: Callable[[], _T]) -> Future[_T]:
     def run() -> None:
         try:
             future.set_result(work())
-        except EtcdTuiError as error:
-            future.set_exception(error)
         except Exception as error:
-            log.exception("a part of the profile failed")  # some parts are left out without a word
+            if not isinstance(error, EtcdTuiError):
+                log.exception("a part of the profile failed")
             future.set_exception(error)
 
     threading.Thread(target=run, name="profile", daemon=True).start()
@@ -152,18 +152,27 @@ def _join(
     try:
         host, ranges = loaded.result(0)
         found = replace(found, host=host, ranges=ranges)
-    except (EtcdTuiError, TimeoutError) as error:
+    except Exception as error:
         found = _note_problem(found, error)
     try:
         found = replace(found, metrics=measured.result(0)[0])
-    except (EtcdTuiError, TimeoutError) as error:
+    except Exception as error:
         found = _note_problem(found, error)
     return found
 
 
 def _note_problem(found: MemberProfile, error: Exception) -> MemberProfile:
-    known = error if isinstance(error, EtcdTuiError) else TimedOut(f"No answer within {LONGEST:g} s.")
-    return replace(found, problem=problem_of(known))
+    return replace(found, problem=problem_of(_explain_error(error)))
+
+
+def _explain_error(error: Exception) -> EtcdTuiError:
+    if isinstance(error, EtcdTuiError):
+        return error
+    if isinstance(error, TimeoutError):
+        return TimedOut(f"No answer within {LONGEST:g} s.")
+    return EtcdTuiError(
+        f"etcdtui failed to read this: {type(error).__name__}.", "To record where, add --log-file PATH."
+    )
 
 
 def _open(query_host: QueryHost | None, row: MemberHealth, *, bulk: bool = False) -> GatewayPipe:
@@ -210,7 +219,6 @@ def _read_load(cluster: ProbedCluster, row: MemberHealth, clock: Callable[[], fl
         raise script_failed(name, done.status, done.err())
     load, ranges = parse_load(done.stdout, name)
     if is_exec(layout.sudo):
-        load = replace(load, others=())  # a container sees only its own processes
         with contextlib.suppress(EtcdTuiError):
             path = f"{PODS}/{pod_on(row.host.node or name)}/log"
             ranges = parse_slow_ranges(
