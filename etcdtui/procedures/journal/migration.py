@@ -17,7 +17,7 @@ from etcdtui.model.backups.retention import rule_of_words
 Stored = Mapping[str, str]
 Document = dict[str, Any]
 
-_RESTORE_FIELDS: Final = {
+RESTORE_FIELDS: Final = {
     "stopped": "moved_manifests",
     "kept": "moved_data",
     "seen": "highest_revision",
@@ -114,7 +114,7 @@ def _migrate_repair(decided: Document) -> Document:
 
 
 def _migrate_restore(old: Stored) -> Document:
-    decided = {_RESTORE_FIELDS.get(name, name): value for name, value in json.loads(old["decided"]).items()}
+    decided = {RESTORE_FIELDS.get(name, name): value for name, value in json.loads(old["decided"]).items()}
     return decided | {"lost": decided["lost"].removeprefix("Lost is ")}
 
 

@@ -86,6 +86,11 @@ class RunRecord:
     schema: int = SCHEMA
 
     @property
+    def recorded_cluster(self) -> str:
+        """The cluster's name in the file; ``cluster`` is its present one."""
+        return next((e.text("cluster") for e in self.entries if e.kind == "header"), self.cluster)
+
+    @property
     def ending(self) -> Ending | None:
         """How the run ended; None while it has not."""
         for entry in reversed(self.entries):

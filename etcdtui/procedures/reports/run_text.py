@@ -9,7 +9,8 @@ from collections.abc import Iterator
 
 from etcdtui.procedures.engine.history import facts_of
 from etcdtui.procedures.engine.procedure import FOUND_DONE
-from etcdtui.procedures.journal.reader import Entry, RunRecord
+from etcdtui.procedures.journal.former_fields import add_former_fields
+from etcdtui.procedures.journal.reader import SCHEMA, Entry, RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.text import clean, clean_lines, counted
 
@@ -18,7 +19,10 @@ def lines(
     journal: Journal, run_id: str | None, *, cluster: str | None = None, as_json: bool = False
 ) -> Iterator[str]:
     """The runs, newest first, or one in full; as JSON, every line of their records. Raises JournalError."""
-    runs = [journal.read(run_id)] if run_id else journal.runs(cluster)
+    if run_id:
+        runs = [journal.read(run_id)]
+    else:
+        runs = [run for run in journal.runs() if cluster in (None, run.cluster, run.recorded_cluster)]
     if not runs and not as_json:
         yield f"The journal in {journal.directory} is empty."
     wide = max([len("CLUSTER"), *(len(clean(run.cluster, 24)) for run in runs)])
@@ -26,7 +30,7 @@ def lines(
         yield f"{'BEGUN':<19}  {'STATE':<11}  {'CLUSTER':<{wide}}  WHAT, AND ITS ID"
     for run in runs:
         if as_json:
-            yield from map(_as_json, run.entries)
+            yield from (_as_json(run, entry) for entry in run.entries)
         elif run_id:
             yield from in_full(run)
         else:
@@ -125,7 +129,8 @@ def how(run: RunRecord) -> str:
     return run.ending.value if run.ending else "interrupted"
 
 
-def _as_json(entry: Entry) -> str:
-    return json.dumps(
-        {"run": entry.run, "at": entry.at, "kind": entry.kind, "step": entry.step, **entry.facts}
-    )
+def _as_json(run: RunRecord, entry: Entry) -> str:
+    line = {"run": entry.run, "at": entry.at, "kind": entry.kind, "step": entry.step, **entry.facts}
+    if entry.kind == "header" and run.schema == SCHEMA:
+        line["parameters"] = add_former_fields(run.kind, run.parameters)
+    return json.dumps(line)

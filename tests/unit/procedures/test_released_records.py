@@ -13,7 +13,7 @@ from etcdtui.procedures.journal.reader import SCHEMA
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import KINDS
 from etcdtui.procedures.member import leadership
-from etcdtui.procedures.reports.run_text import in_full
+from etcdtui.procedures.reports.run_text import in_full, lines
 from etcdtui.refusals import Refusal
 from tests.support.records import read_released_headers, record_plan
 
@@ -112,3 +112,45 @@ def test_recorded_etcdctl_command_resumes_without_the_script_that_finds_other_po
     decision = leadership.LeadershipDecision(1, "m1", leadership.Move(2, "m2", "m1", released_argv))
     plan = leadership.build("leader-1", "prod", decision)
     assert [step.argv for step in registry.resume(record_plan(plan)).steps] == [argv]
+
+
+def assert_contains(present, former, path):
+    """Later versions add fields. ``lost`` is a sentence; ``watches`` now follows ``api``."""
+    if isinstance(former, dict):
+        for name in former:
+            assert name in present, f"{path}.{name}"
+            if name not in {"lost", "watches"}:
+                assert_contains(present[name], former[name], f"{path}.{name}")
+    elif isinstance(former, list):
+        assert len(present) == len(former), path
+        for one, other in zip(present, former, strict=True):
+            assert_contains(one, other, path)
+    else:
+        assert present == former, path
+
+
+@each_header
+def test_json_of_a_new_run_has_every_parameter_that_was_released(header, tmp_path):
+    procedure = registry.resume(read(header, tmp_path))
+    journal = Journal(tmp_path / "new")
+    record, run = journal.begin(procedure, 1.0)
+    record.close()
+    (line,) = lines(journal, run.id, as_json=True)
+    printed = json.loads(line)["parameters"]
+    assert_contains(printed, run.parameters, "stored")
+    for name, former in header["parameters"].items():
+        if name.startswith("decided"):
+            assert_contains(json.loads(printed[name]), json.loads(former), name)
+        elif name == "undo":
+            assert printed[name].keys() >= json.loads(former).keys()
+        elif name not in run.parameters:
+            assert printed[name] == former, name
+
+
+@pytest.mark.parametrize("junk", [None, 7, [], {}, "x"])
+@each_header
+def test_json_of_a_damaged_run_has_its_parameters_as_stored(header, junk, tmp_path):
+    stored = dict.fromkeys(registry.resume(read(header, tmp_path)).header().parameters, junk)
+    read(header | {"parameters": stored, "schema": SCHEMA}, tmp_path)
+    (line,) = lines(Journal(tmp_path), header["id"], as_json=True)
+    assert json.loads(line)["parameters"].items() >= stored.items()

@@ -1,0 +1,148 @@
+"""The parameters of schema 1 that schema 2 stores elsewhere, for scripts that read ``journal --json``. Pure.
+
+The reverse of ``migration``. They are derived for the output and never stored.
+"""
+
+from __future__ import annotations
+
+import json
+import shlex
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any
+
+import msgspec
+
+from etcdtui.model.members import Member
+from etcdtui.openshift.paths import Layout
+from etcdtui.procedures.journal.migration import RESTORE_FIELDS, Document
+
+_PLATFORM_FIELDS = (
+    "listed",
+    "chrony",
+    "stopped",
+    "ours",
+    "largest",
+    "secrets",
+    "latest",
+    "guard",
+    "overrides",
+)
+
+
+def add_former_fields(kind: str, parameters: Mapping[str, Any]) -> Document:
+    """Parameters of schema 2 and the former ones. A name that both have keeps its present value."""
+    complete = dict(parameters)
+    decision = _without(parameters, "debug_pods")
+    with suppress(AttributeError, LookupError, TypeError, ValueError):  # a damaged record is shown as it is
+        complete = _derive_fields(kind, decision) | complete
+        if kind == "restore-undone":
+            undone = "restore" if decision["restore"] else "quorum-restore"
+            complete["undo"] = {"kind": undone, **decision["undo"]}
+    return complete
+
+
+def _derive_fields(kind: str, decision: Document) -> Document:
+    match kind:
+        case "backup" | "bring":
+            return _derive_paths(decision)
+        case "leadership" | "maintenance":
+            return _derive_move(decision["move"])
+        case "leftovers":
+            return {"decided": json.dumps(decision["hosts"])}
+        case "nospace":
+            return {"decided": json.dumps(_without(decision, "turns", "backup")), **_derive_offer(decision)}
+        case "repair":
+            return _derive_repair(decision)
+        case "replace":
+            return _derive_replacement(decision["members"]) | _derive_offer(decision)
+        case "restore" | "quorum-restore":
+            return _derive_restore(decision)
+        case "restore-undone":
+            return _derive_restore(decision["restore"] or decision["quorum"])
+    return {}
+
+
+def _derive_paths(backup: Document) -> Document:
+    layout = msgspec.convert(backup["layout"], Layout)
+    return {
+        "folder": layout.at(layout.backups),
+        "script": layout.at(layout.backup_script),
+        "jobs": layout.at(layout.jobs),
+        "sudo": shlex.join(layout.sudo),
+    }
+
+
+def _derive_offer(decision: Document) -> Document:
+    """The backup that another procedure offers first."""
+    backup = decision["backup"]
+    if backup is None:
+        return {}
+    fields = _without(backup, "layout") | _derive_paths(backup)
+    fields |= {
+        "stores": json.dumps(backup["stores"]),
+        "thin": int(backup["thin"]),
+        "rules": _format_rules(backup["rules"]),
+    }
+    return {f"backup {name}": str(value) for name, value in fields.items()}
+
+
+def _format_rules(rules: Document | None) -> str:
+    def format_rule(rule: Document) -> str:
+        words = {"last" if name == "count" else name: number for name, number in rule.items() if number}
+        return ",".join(f"{word}={str(number).removesuffix('.0')}" for word, number in words.items())
+
+    if rules is None:
+        return ""
+    stores = {name: format_rule(rule) for name, rule in rules["stores"].items()}
+    here, hosts = format_rule(rules["here"]), format_rule(rules["hosts"])
+    return json.dumps({"here": here, "hosts": hosts, "stores": stores})
+
+
+def _derive_move(move: Document | None) -> Document:
+    if move is None:
+        return {}
+    return {
+        "move_to": f"{move['to']:x}",
+        "move_name": move["name"],
+        "move_host": move["host"],
+        "move_argv": shlex.join(move["argv"]),
+    }
+
+
+def _derive_repair(decision: Document) -> Document:
+    platform = {name: decision[name] for name in _PLATFORM_FIELDS}
+    for name in ("ours", "largest"):
+        platform[name] = [[file["path"], file["size"]] for file in platform[name]]
+    former = _without(decision, *platform) | {"platform": platform}
+    return {"decided": json.dumps(former | {"cause": decision["cause"].replace("-", " ")})}
+
+
+def _derive_replacement(members: list[Document]) -> Document:
+    first = members[0]
+    target = msgspec.convert(first["target"], Member)
+    fields = {"member": target.hex_id, "name": target.label, "case": first["case"]}
+    for number, member in enumerate(members, 1):
+        fields["decided" if number == 1 else f"decided {number}"] = json.dumps(member, sort_keys=True)
+    if len(members) > 1:
+        fields["together"] = " ".join(f"{member['target']['id']:x}" for member in members)
+    return fields
+
+
+def _derive_restore(decision: Document) -> Document:
+    former_names = {present: former for former, present in RESTORE_FIELDS.items()}
+    former = {former_names.get(name, name): value for name, value in decision.items()}
+    overrides = {"others": "as they are in the backup"}
+    former |= {"platform": {"overrides": overrides}, "watches": decision["api"]}
+    fields = {
+        "host": decision["recovery"]["host"],
+        "decided": json.dumps(former, sort_keys=True),
+        "overrides": json.dumps(overrides),
+    }
+    if "backup" in decision:
+        fields["backup"] = decision["backup"]["stamp"]
+    return fields
+
+
+def _without(document: Mapping[str, Any], *names: str) -> Document:
+    return {name: value for name, value in document.items() if name not in names}
