@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import argparse
 import os
+import sys
+from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from etcdtui.errors import ConfigError
+from etcdtui.terminal_output import tell
 from etcdtui.text import clean
 
 if TYPE_CHECKING:
@@ -32,32 +35,62 @@ def _configuration(options: argparse.Namespace) -> Config:
     named = given.get("kubeconfig")
     if named and not os.path.exists(os.path.expanduser(named)):
         raise ConfigError(f"There is no kubeconfig {clean(named)}.", "Name another one with --kubeconfig.")
-    changes = {"read_only": True} if given.get("read_only") else {}
-    if "ssh" in given:
-        api = {key: given[key] for key in ("kubeconfig", "context") if key in given}
-        if api:  # a context alone belongs to the default kubeconfig of oc
-            api.setdefault("kubeconfig", "")
-        return config.from_ssh(given["ssh"], **api, **changes)
     if "config" in given:
         return config.load(given["config"])
-    if "kubeconfig" in given or "context" in given:
-        return config.from_kubeconfig(given.get("kubeconfig"), given.get("context"), **changes)
+    if given.keys() & {"ssh", "kubeconfig", "context"}:
+        return config.Config((_select_by_flags(given),))
     path = configuration_file()
     if os.path.exists(path):  # as Path.exists, but without an error for a home of another user
         return config.load(path)
     if os.environ.get("KUBECONFIG") or os.path.exists(Path.home() / ".kube" / "config"):
-        return config.from_kubeconfig(None, None, **changes)
+        return config.Config((_select_by_flags(given),))
     raise ConfigError(
         f"There is no cluster to look at: no {path}, no kubeconfig, and no --ssh.",
         "Try: etcdtui --ssh core@masternode1, or etcdtui demo.",
     )
 
 
+def _select_by_flags(given: dict[str, Any]) -> ClusterConfig:
+    from etcdtui.config.selection import select_context, select_host
+    from etcdtui.config.user import configuration_file
+
+    configured, problem = read_configured(configuration_file())
+    kubeconfig, context = given.get("kubeconfig"), given.get("context")
+    if "ssh" not in given:
+        chosen = select_context(kubeconfig, context, configured)
+    else:
+        if kubeconfig is None and context is not None:  # it belongs to the default kubeconfig of oc
+            kubeconfig = ""
+        chosen = select_host(given["ssh"], kubeconfig, context, configured)
+    if problem is None:
+        return chosen
+    tell(f"etcdtui: {clean(problem, 1000)}", sys.stderr)
+    return replace(chosen, read_only=True)
+
+
+def read_configured(path: Path) -> tuple[tuple[ClusterConfig, ...], str | None]:
+    """The clusters of a clusters.toml that need not exist, and what kept it from being read. Any cluster
+    may be read-only by such a file, so the caller must open none for writing."""
+    from etcdtui.config.clusters import load
+
+    try:
+        return (load(path).clusters if os.path.exists(path) else ()), None
+    except ConfigError as error:
+        return (), f"{error} Until the file is corrected or moved away, clusters open read-only."
+
+
+def _select(config: Config, name: str | None) -> ClusterConfig:
+    from etcdtui.config.selection import select_configured
+
+    if config.path is not None:
+        return select_configured(config.cluster(name), config.clusters)
+    only = config.cluster(None)
+    return only if name in only.former_names else config.cluster(name)
+
+
 def cluster_config(options: argparse.Namespace) -> ClusterConfig:
     """Configuration of the selected cluster. Raises ConfigError."""
-    from dataclasses import replace
-
-    chosen = _configuration(options).cluster(vars(options).get("cluster"))
+    chosen = _select(_configuration(options), vars(options).get("cluster"))
     return replace(chosen, read_only=True) if vars(options).get("read_only") else chosen
 
 
@@ -69,12 +102,14 @@ def backup_folders(options: argparse.Namespace) -> tuple[Path, ...]:
     named = [way for way in ("cluster", "config", "ssh", "kubeconfig", "context") if way in given]
     try:
         config = _configuration(options)
-        clusters = (config.cluster(given["cluster"]),) if "cluster" in given else config.clusters
+        names = [given["cluster"]] if "cluster" in given else [one.name for one in config.clusters]
+        clusters = [_select(config, name) for name in names]
     except ConfigError:
         if named:
             raise
-        clusters = ()  # local backups need no cluster
+        clusters = []  # local backups need no cluster
     folders = [cluster.backups.directory for cluster in clusters]
+    folders += [path for cluster in clusters for path in cluster.former_directories if os.path.isdir(path)]
     if not named:
         folders += sorted(path for path in backups_directory("").parent.glob("*") if path.is_dir())
     return tuple(dict.fromkeys(folders))

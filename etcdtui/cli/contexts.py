@@ -9,16 +9,16 @@ from dataclasses import dataclass, replace
 from functools import partial
 from urllib.parse import urlsplit
 
-from etcdtui.cli.cluster import cluster_of
-from etcdtui.config import clusters
+from etcdtui.cli.cluster import cluster_of, read_configured
+from etcdtui.config.cluster_names import ApiServer, name_cluster
 from etcdtui.config.clusters import ClusterConfig
+from etcdtui.config.kube_contexts import find_server, read_contexts
+from etcdtui.config.selection import select_configured, select_context
 from etcdtui.config.user import configuration_file
 from etcdtui.errors import ConfigError
 from etcdtui.monitoring import Cluster
 from etcdtui.text import clean
 from etcdtui.ui.ports import MenuEntry
-
-TUNNELS = ("localhost", "127.0.0.1", "::1")  # such a server may be any cluster
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +38,8 @@ class Contexts:
         self._file = given.get("config") or configuration_file()
         self._kubeconfig: str | None = given.get("kubeconfig")
         from_file = os.path.exists(self._file) and not given.keys() & {"ssh", "kubeconfig", "context"}
-        self._first_server = None if from_file else _find_server(first)
+        self._first_from_file = from_file
+        self._first_api = "" if from_file else _name_api_cluster(first)
         self.current = first.name
         self._prepared: dict[str, Cluster] = {}
 
@@ -64,15 +65,9 @@ class Contexts:
         return replace(config, read_only=True) if self._read_only else config
 
     def _find_targets(self) -> tuple[dict[str, _Target], list[str]]:
-        from etcdtui.config.kube_contexts import read_contexts  # YAML is not needed at the start
-
-        problems: list[str] = []
-        configured: tuple[ClusterConfig, ...] = ()
-        servers: dict[str, str] = {}
-        try:
-            configured = clusters.load(self._file).clusters if os.path.exists(self._file) else ()
-        except ConfigError as error:
-            problems.append(str(error))
+        configured, problem = read_configured(self._file)
+        problems = [problem] if problem else []
+        servers: dict[str, ApiServer] = {}
         try:
             servers = read_contexts(self._kubeconfig).servers
         except ConfigError as error:
@@ -84,65 +79,36 @@ class Contexts:
                 name = f"{kind}/{name}"
             targets[name] = target
 
-        if self._first not in map(self._restrict, configured):
+        def configure_context(name: str) -> ClusterConfig:
+            if not servers[name].host:
+                message = f"The context {clean(name, 80)} names no server."
+                raise ConfigError(message, "Log in again: oc login.")
+            config = select_context(self._kubeconfig, name, configured)
+            return replace(config, read_only=True) if problem else config
+
+        if not (self._first_from_file and any(one.name == self._first.name for one in configured)):
             add("", self._first.name, _Target("as started", self._configure_first))
         for one in configured:
-            add("config", one.name, _Target(self._file.name, partial(replace, one)))
+            add("config", one.name, _Target(self._file.name, partial(select_configured, one, configured)))
         for name, server in servers.items():
-            configure = partial(self._configure_context, name, servers, configured)
-            add("context", name, _Target(urlsplit(server).netloc.rpartition("@")[2], configure))
+            origin = urlsplit(server.url).netloc.rpartition("@")[2]
+            add("context", name, _Target(origin, partial(configure_context, name)))
         return targets, problems
 
     def _configure_first(self) -> ClusterConfig:
         """Its context may be another cluster by now, which must not open under the former name."""
         first = self._first
-        if self._first_server and _find_server(first) != self._first_server:
+        if self._first_api and _name_api_cluster(first) != self._first_api:
             raise ConfigError(
                 f"The kubeconfig's context is no longer that of {first.name}.",
                 "Choose its context by name: :ctx lists them.",
             )
         return first
 
-    def _configure_context(
-        self, name: str, servers: dict[str, str], configured: tuple[ClusterConfig, ...]
-    ) -> ClusterConfig:
-        host = urlsplit(servers[name]).hostname
-        if not host:
-            raise ConfigError(f"The context {clean(name, 80)} names no server.", "Log in again: oc login.")
-        config = clusters.from_kubeconfig(self._kubeconfig, name).cluster(None)
-        same = [one for one in configured if _find_server(one) == servers[name]]
-        guarded = any(one.read_only for one in same)
-        known = next(filter(_is_pinned, same), None)
-        if known and host not in TUNNELS:  # its records, stores and colour, with this login
-            return replace(known, kubeconfig=config.kubeconfig, context=name, read_only=guarded)
-        # Records go by the name, which is the host's: it would get the other's hosts and backups.
-        rivals = [one.name for one in configured if one.name == config.name and one not in same]
-        rivals += [
-            other for other, url in servers.items() if url != servers[name] and urlsplit(url).hostname == host
-        ]
-        if rivals:
-            raise ConfigError(
-                f"Cannot open {clean(name, 80)}: it would share its records with {clean(rivals[0], 80)}.",
-                "Give it a name in clusters.toml, with kubeconfig and context (:help configuration).",
-            )
-        return replace(config, read_only=guarded)
 
-
-def _is_pinned(config: ClusterConfig) -> bool:
-    """Whether its server stays the same when `oc` changes the current context."""
-    from etcdtui.config.kube_contexts import read_contexts
-
-    return bool(config.context) or len(set(read_contexts(config.kubeconfig).servers.values())) == 1
-
-
-def _find_server(config: ClusterConfig) -> str | None:
-    """The API server of a configured cluster, if that is known."""
-    from etcdtui.config.kube_contexts import read_contexts
-
+def _name_api_cluster(config: ClusterConfig) -> str:
+    """The cluster that its API login reaches; empty if that is not known."""
     if config.kubeconfig is None:
-        return None
-    try:
-        found = read_contexts(config.kubeconfig)
-    except ConfigError:
-        return None
-    return found.servers.get(config.context or found.current)
+        return ""
+    _, server = find_server(config.kubeconfig, config.context)
+    return name_cluster(server) if server.host else ""

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import argparse
 import json
+import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from etcdtui.cli.cluster import cluster_config
 from etcdtui.cli.options import Commands, Shared
 from etcdtui.cli.session import GOOD, NONE, opened, print_refusal, run_to_end
-from etcdtui.errors import NotAllowed
+from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.model.hints import name_command
 from etcdtui.terminal_output import fitted, tell
 from etcdtui.text import clean
@@ -18,6 +19,7 @@ from etcdtui.text import clean
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
     from etcdtui.procedures.interruptions import Interruption
+    from etcdtui.procedures.journal.reader import RunRecord
 
 SEVERAL = 3
 
@@ -32,23 +34,43 @@ def register(commands: Commands, shared: Shared) -> None:
     )
     command.add_argument("id", nargs="?", metavar="ID", help="as etcdtui journal shows it")
     command.add_argument("--yes", action="store_true", help="answer yes, as with the command that began it")
+    command.add_argument(
+        "--adopt", action="store_true", help="the run ID is of this cluster, recorded under a former name"
+    )
     command.set_defaults(run=_run)
 
 
 def _run(options: argparse.Namespace) -> int:
+    if options.adopt and not options.id:
+        raise ConfigError("--adopt needs the ID of a run.", f"List them: {name_command('journal')}")
     return resume(
-        cluster_config(options), options.id, yes=options.yes, as_json=options.json, verbose=options.verbose
+        cluster_config(options),
+        options.id,
+        yes=options.yes,
+        as_json=options.json,
+        verbose=options.verbose,
+        adopt=options.adopt,
     )
 
 
 def resume(
-    config: ClusterConfig, run_id: str | None, *, yes: bool, as_json: bool, verbose: bool = False
+    config: ClusterConfig,
+    run_id: str | None,
+    *,
+    yes: bool,
+    as_json: bool,
+    verbose: bool = False,
+    adopt: bool = False,
 ) -> int:
     """Exit codes 0: done, or nothing was interrupted; 1: a step was skipped; 2: not
     done; 3: several were interrupted."""
     with opened(config) as (_, operations):
         try:
+            if run_id and adopt:
+                operations.adopt(run_id)
             interrupted = [operations.interruption(run_id)] if run_id else operations.interrupted()
+            if not run_id:
+                _mention_unattributed(operations.unattributed())
             if len(interrupted) != 1:
                 _list(interrupted, config.name, as_json)
                 return SEVERAL if interrupted else GOOD
@@ -60,6 +82,15 @@ def resume(
         if not as_json:
             tell(clean(f"{chosen.sentence} {chosen.truth}".strip(), 4000))
         return run_to_end(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
+
+
+def _mention_unattributed(runs: Sequence[RunRecord]) -> None:
+    for run in runs:
+        tell(
+            f"etcdtui: “{clean(run.title)}” was interrupted under the former name {clean(run.cluster)}, on "
+            f"this cluster or another one. If it was this one: {name_command('resume', run.id, '--adopt')}",
+            sys.stderr,
+        )
 
 
 def _list(found: Sequence[Interruption], cluster: str, as_json: bool) -> None:

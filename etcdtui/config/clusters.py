@@ -7,17 +7,24 @@ import tomllib
 from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlsplit
 
+from etcdtui.config.cluster_names import (
+    SHARED_NAME,
+    UNIDENTIFIED,
+    name_cluster,
+    qualify_name,
+)
+from etcdtui.config.kube_contexts import find_server, list_files, list_former_names
 from etcdtui.config.stores import backups_of, stores_of
 from etcdtui.config.table import Table, nearest, no_nul, port_of
-from etcdtui.config.text_files import LARGEST_KUBECONFIG, read_text, strange_sign
+from etcdtui.config.text_files import read_text, strange_sign
 from etcdtui.config.user import backups_directory
 from etcdtui.errors import ConfigError
 from etcdtui.openshift.paths import PATH_FIELDS, Layout
 from etcdtui.stores.factory import BackupsConfig, StoreConfig
 from etcdtui.text import reason
 
+SSH_PORT = 22
 REACHES = ("ssh", "api")
 COLOURS = ("red", "orange", "yellow", "green", "blue", "purple", "grey")
 
@@ -50,6 +57,10 @@ class ClusterConfig:
 
     ``reach`` fixes the access path to the hosts: "ssh" or "api"; empty: SSH if it works, else the API.
     ``backups.directory`` has a default.
+
+    ``former_names``: names under which records of this cluster may lie among those of others.
+    ``api_cluster``: the cluster that the API login reaches, if known; hosts that were saved with another one
+    are not recalled.
     """
 
     name: str
@@ -64,11 +75,19 @@ class ClusterConfig:
     read_only: bool = False
     backups: BackupsConfig = field(default_factory=BackupsConfig)
     stores: tuple[StoreConfig, ...] = ()
+    former_names: tuple[str, ...] = ()
+    api_cluster: str = ""
 
     def __post_init__(self) -> None:
         if not self.backups.directory.parts:
             filled = replace(self.backups, directory=backups_directory(self.name))
             object.__setattr__(self, "backups", filled)
+
+    @property
+    def former_directories(self) -> tuple[Path, ...]:
+        """Local directories that may hold backups of this cluster among those of others."""
+        directories = dict.fromkeys(map(backups_directory, (self.name, *self.former_names)))
+        return tuple(path for path in directories if path != self.backups.directory)
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,27 +113,22 @@ def from_kubeconfig(kubeconfig: str | None, context: str | None, **changes: Any)
 
     The cluster is named after its API server, because the context of every OpenShift is called admin.
     """
-    name = _server_of(kubeconfig, context) or context or "cluster"
+    chosen, server = find_server(kubeconfig, context)
+    if server.host:
+        name = name_cluster(server)
+        context = chosen  # else `oc config use-context` would switch clusters under this name
+    else:
+        name = qualify_name(chosen or SHARED_NAME, chosen, *map(os.path.realpath, list_files(kubeconfig)))
     cluster = ClusterConfig(
-        name, discover=True, ssh=SshOptions(user="core"), kubeconfig=kubeconfig or "", context=context
+        name,
+        discover=True,
+        ssh=SshOptions(user="core"),
+        kubeconfig=kubeconfig or "",
+        context=context,
+        former_names=tuple(former for former in list_former_names(server, chosen) if former != name),
+        api_cluster=name if server.identifies_cluster else UNIDENTIFIED,
     )
     return Config((replace(cluster, **changes),))
-
-
-def _server_of(kubeconfig: str | None, context: str | None) -> str:
-    """Host name of the API server; empty if unknown (the API's own errors will explain it)."""
-    import yaml
-
-    listed = kubeconfig or os.environ.get("KUBECONFIG") or str(Path.home() / ".kube" / "config")
-    first = Path(os.path.expanduser(listed.split(os.pathsep)[0]))
-    try:
-        raw = yaml.safe_load(read_text(first, LARGEST_KUBECONFIG))
-        wanted = context or raw["current-context"]
-        chosen = next(c["context"]["cluster"] for c in raw["contexts"] if c["name"] == wanted)
-        server = next(c["cluster"]["server"] for c in raw["clusters"] if c["name"] == chosen)
-        return (urlsplit(str(server)).hostname or "").removeprefix("api.")
-    except (OSError, ValueError, KeyError, TypeError, StopIteration, yaml.YAMLError):
-        return ""
 
 
 def load(path: Path) -> Config:
@@ -145,13 +159,27 @@ def load(path: Path) -> Config:
     tables = raw.get("clusters")
     if not isinstance(tables, dict) or not tables:
         raise ConfigError(f"{path} names no cluster.", "It needs at least one [clusters.NAME] table.")
-    return Config(tuple(_cluster(name, values, path) for name, values in tables.items()), path)
+    configured = [_cluster(name, values, path) for name, values in tables.items()]
+    return Config(tuple(_separate_backups(cluster, configured) for cluster in configured), path)
+
+
+def _separate_backups(cluster: ClusterConfig, configured: list[ClusterConfig]) -> ClusterConfig:
+    """Names such as "prod/eu" and "prod eu" have the same default directory."""
+    default = backups_directory(cluster.name)
+    shared = sum(other.backups.directory == default for other in configured) > 1
+    if not shared or cluster.backups.directory != default or default.name == cluster.name:
+        return cluster
+    directory = backups_directory(qualify_name(cluster.name, cluster.name))
+    return replace(cluster, backups=replace(cluster.backups, directory=directory))
 
 
 def from_ssh(target: str, **changes: Any) -> Config:
     """Configuration from ``core@masternode1`` or ``core@masternode1:2222``. Raises ConfigError."""
     host = _login(target, f"--ssh {target!r}", Layout())
-    return Config((replace(ClusterConfig(name=host.name, hosts=(host,), discover=True), **changes),))
+    cluster = ClusterConfig(host.name, (host,), discover=True)
+    if host.port not in (None, SSH_PORT):  # forwarded ports of one host lead to different clusters
+        cluster = ClusterConfig(f"{host.name}_{host.port}", (host,), discover=True, former_names=(host.name,))
+    return Config((replace(cluster, **changes),))
 
 
 def _login(target: str, what: str, layout: Layout) -> Host:
@@ -175,7 +203,9 @@ def _login(target: str, what: str, layout: Layout) -> Host:
 def _cluster(name: str, values: Any, path: Path) -> ClusterConfig:
     header = f"clusters.{name}"
     table = Table(values, path, f"[{header}]")
-    table.allow({each.name for each in fields(ClusterConfig)} - {"name", "discover"})
+    table.allow(
+        {each.name for each in fields(ClusterConfig)} - {"name", "discover", "former_names", "api_cluster"}
+    )
     ssh = table.table("ssh", f"[{header}.ssh]")
     ssh.allow({each.name for each in fields(SshOptions)})
     layout = _layout(Layout(), table.table("layout", f"[{header}.layout]"))

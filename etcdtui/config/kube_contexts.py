@@ -2,44 +2,110 @@
 
 from __future__ import annotations
 
+import base64
+import hashlib
 import os
+from contextlib import suppress
 from dataclasses import dataclass
+from functools import lru_cache
 from pathlib import Path
+from typing import Any
 from urllib.parse import urlsplit
 
-import yaml
-
-from etcdtui.config.text_files import LARGEST_KUBECONFIG, read_text
+from etcdtui.config.cluster_names import SHARED_NAME, ApiServer, name_cluster
+from etcdtui.config.text_files import LARGEST_KUBECONFIG, read_bytes, read_text
 from etcdtui.errors import ConfigError
 from etcdtui.text import reason
 
 
 @dataclass(frozen=True, slots=True)
 class KubeContexts:
-    """``servers``: the URL of each context's API server, empty if it has none."""
+    """``servers``: each context's API server, without a URL if it has none."""
 
-    servers: dict[str, str]
+    servers: dict[str, ApiServer]
     current: str
+
+
+def list_files(kubeconfig: str | None) -> list[str]:
+    """This file, or else those that oc reads; they need not exist."""
+    listed = kubeconfig or os.environ.get("KUBECONFIG") or "~/.kube/config"
+    return [os.path.expanduser(path) for path in listed.split(os.pathsep) if path]
 
 
 def read_contexts(kubeconfig: str | None) -> KubeContexts:
     """Of this file, or else of those that oc reads; the first of a name counts. Raises ConfigError."""
-    listed = kubeconfig or os.environ.get("KUBECONFIG") or "~/.kube/config"
+    import yaml  # slow, and not needed without a kubeconfig
+
     contexts: dict[str, str] = {}
-    servers: dict[str, str] = {}
+    servers: dict[str, ApiServer] = {}
     current = ""
-    for path in filter(os.path.isfile, map(os.path.expanduser, listed.split(os.pathsep))):
+    for path in filter(os.path.isfile, list_files(kubeconfig)):
         try:
-            raw = yaml.safe_load(read_text(Path(path), LARGEST_KUBECONFIG)) or {}
+            raw = _parse_yaml(read_text(Path(path), LARGEST_KUBECONFIG)) or {}
             current = current or str(raw.get("current-context") or "")
             for one in raw.get("contexts") or ():
                 contexts.setdefault(str(one["name"]), str(one["context"].get("cluster")))
             for one in raw.get("clusters") or ():
-                url = urlsplit(str(one["cluster"].get("server") or "")).geturl()
-                servers.setdefault(str(one["name"]), url.rstrip("/"))
+                servers.setdefault(str(one["name"]), _parse_server(one, Path(path)))
         except OSError as exc:
             raise ConfigError(f"The kubeconfig {path} cannot be read: {reason(exc)}.") from exc
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError, yaml.YAMLError) as exc:
             # Their messages may quote a token.
             raise ConfigError(f"{path} is no valid kubeconfig.", "oc config view says why.") from exc
-    return KubeContexts({name: servers.get(cluster, "") for name, cluster in contexts.items()}, current)
+    return KubeContexts({name: servers.get(entry, ApiServer()) for name, entry in contexts.items()}, current)
+
+
+def find_server(kubeconfig: str | None, context: str | None) -> tuple[str, ApiServer]:
+    """The context, by default the current one, and its server; empty where unknown. The login says why."""
+    try:
+        contexts = read_contexts(kubeconfig)
+    except ConfigError:
+        return context or "", ApiServer()
+    chosen = context or contexts.current
+    return chosen, contexts.servers.get(chosen, ApiServer())
+
+
+def list_former_names(server: ApiServer, context: str) -> tuple[str, ...]:
+    """What earlier versions may have called this cluster, and other clusters as well: its server's host, or
+    else the context by which it was opened."""
+    contexts = [context]
+    if server.host:
+        with suppress(ConfigError):
+            default = read_contexts(None).servers
+            contexts += [name for name in default if name_cluster(default[name]) == name_cluster(server)]
+    host = urlsplit(server.url).hostname or ""
+    return tuple(dict.fromkeys(filter(None, (host.removeprefix("api."), *contexts, SHARED_NAME))))
+
+
+@lru_cache(maxsize=16)
+def _parse_yaml(text: str) -> Any:
+    """Cached, because many clusters of clusters.toml may name one file."""
+    import yaml
+
+    return yaml.safe_load(text)
+
+
+def _parse_server(entry: Any, file: Path) -> ApiServer:
+    cluster = entry["cluster"]
+    return ApiServer(
+        url=urlsplit(str(cluster.get("server") or "")).geturl().rstrip("/"),
+        authority=_digest_authority(cluster, file.parent),
+        proxy=str(cluster.get("proxy-url") or "").rpartition("@")[2],
+        entry=f"{os.path.realpath(file)}:{entry['name']}",
+    )
+
+
+def _digest_authority(cluster: Any, directory: Path) -> str:
+    """The same for a CA that is embedded and for one in a file; empty if none is checked."""
+    if cluster.get("insecure-skip-tls-verify"):
+        return ""
+    try:
+        if cluster.get("certificate-authority-data"):
+            pem = base64.b64decode(str(cluster["certificate-authority-data"]))
+        elif cluster.get("certificate-authority"):
+            pem = read_bytes(directory / str(cluster["certificate-authority"]), LARGEST_KUBECONFIG)
+        else:
+            return ""
+    except (OSError, ValueError):  # the login reports it
+        return ""
+    return hashlib.sha256(b"".join(pem.split())).hexdigest()

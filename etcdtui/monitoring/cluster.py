@@ -62,7 +62,9 @@ class Cluster:
     ) -> None:
         self.config = config
         self.name, self.colour, self.read_only = config.name, config.colour, config.read_only
-        self.backup_locations = locations or open_backup_locations(config.name, config.backups, config.stores)
+        self.backup_locations = locations or open_backup_locations(
+            config.name, config.backups, config.stores, config.former_directories
+        )
         self._clock = clock
         self._log = CommandLog(clock)
         api = config.kubeconfig is not None
@@ -71,7 +73,7 @@ class Cluster:
         self._places = Places(self._state, self.backup_locations, self.runner, self.layout_of, config.hosts)
         self._objects = ApiWay(config, self._log)
         self._ways = HostWays(config, connect, self._log, self._objects, self._state.view)
-        memory = Memory(path_of(state, config.name))
+        memory = Memory(path_of(state, config.name), config.api_cluster)
         self._watched = WatchList(config, self._state, memory, self._ways, self._places, explain_lock)
         self._selector = self._watched.selector
         # Not in the watch list, whose rounds procedures wait for.

@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from etcdtui.config.cluster_names import UNIDENTIFIED
 from etcdtui.config.clusters import Host
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.members import Member, MemberList
@@ -27,20 +28,22 @@ class Inventory:
     at: float = 0.0
     speaking: str = ""
     openshift_id: str = ""
+    api_cluster: str = ""  # as in ClusterConfig
 
 
 class Memory:
     """The inventory of one cluster, saved whenever it changes, and the histories of some figures."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, api_cluster: str = "") -> None:
         self._path = path
+        self._api_cluster = api_cluster
         self.disks = DiskHistory(path.parent.parent / "disks" / path.name)
         self.changes = DiskHistory(path.parent.parent / "elections" / path.name, every=30.0, kept=600.0)
         self.sizes = DiskHistory(path.parent.parent / "sizes" / path.name, every=300.0, kept=4 * 3600.0)
         self._known = Inventory()
 
     def recall(self) -> Inventory:
-        self._known = recall(self._path)
+        self._known = recall(self._path, self._api_cluster)
         return self._known
 
     def keep(self, view: ClusterView, hosts: Iterable[Host]) -> None:
@@ -54,6 +57,7 @@ class Memory:
             at,
             view.speaking or old.speaking,
             view.openshift.cluster_id,
+            self._api_cluster or old.api_cluster,
         )
         if replace(new, at=0.0) != replace(old, at=0.0) and (new.members or new.hosts):
             self._known = new
@@ -65,8 +69,14 @@ def path_of(state: Path, cluster: str) -> Path:
     return state / "clusters" / file_name(cluster)
 
 
-def recall(path: Path) -> Inventory:
-    """Load the inventory; an empty one if the file is missing or unreadable."""
+def recall(path: Path, api_cluster: str = "") -> Inventory:
+    """Load the inventory; an empty one if the file is missing, unreadable, or may be of another cluster."""
+    saved = _load(path)
+    other_api = api_cluster and saved.api_cluster and api_cluster != saved.api_cluster
+    return Inventory() if other_api or api_cluster == UNIDENTIFIED else saved
+
+
+def _load(path: Path) -> Inventory:
     try:
         raw = json.loads(path.read_text(encoding="utf-8"))
         hosts = tuple((str(name), str(address)) for name, address in raw["hosts"])
@@ -77,6 +87,7 @@ def recall(path: Path) -> Inventory:
             float(raw["at"]),
             str(raw["speaking"]),
             str(raw.get("openshift_id", "")),
+            str(raw.get("api_cluster", "")),
         )
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
         return Inventory()
@@ -90,6 +101,7 @@ def remember(path: Path, inventory: Inventory) -> None:
         "at": inventory.at,
         "speaking": inventory.speaking,
         "openshift_id": inventory.openshift_id,
+        "api_cluster": inventory.api_cluster,
         "members": members
         and {
             "cluster_id": members.cluster_id,

@@ -5,14 +5,18 @@ from __future__ import annotations
 import contextlib
 import json
 import os
-import re
 import tempfile
 from pathlib import Path
 
+from etcdtui.config.cluster_names import qualify_name
+from etcdtui.model.backups.file_names import safe
+
 
 def file_name(cluster: str) -> str:
-    """The file name for ``cluster``; special characters are replaced, so it stays in the folder."""
-    return f"{re.sub(r'[^A-Za-z0-9._-]', '_', cluster).lstrip('.') or '_'}.json"
+    """The file name for ``cluster``. Special characters are replaced, so that it stays in the folder; a
+    suffix keeps apart the names that differ only in them."""
+    stem = safe(cluster).lstrip(".") or "_"
+    return f"{stem if stem == cluster else qualify_name(stem, cluster)}.json"
 
 
 def write_whole(path: Path, told: object) -> None:

@@ -176,6 +176,7 @@ class WatchList:
         known = self._state.view().members.value
         if known is None or set(urls_of(known)) != set(access.endpoints):
             self._state.suppose_members(supposed(access))
+            self._places.identify_again()
         self._watch_endpoints(access.endpoints)
 
     def nodes_told(self, nodes: Sequence[NodeFacts]) -> None:
@@ -218,6 +219,7 @@ class WatchList:
         self._watch_endpoints(urls_of(listed))
         if known is not None and known.members == listed.members:
             return
+        self._places.identify_again()
         if self._config.discover:
             self.wait_for_names()  # else a configured host could be added as a discovered one
             for member in listed.members:

@@ -8,16 +8,18 @@ from dataclasses import dataclass
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.hints import name_command
 from etcdtui.monitoring import Cluster
+from etcdtui.monitoring.readiness import settled
 from etcdtui.procedures import registry
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.engine.history import history_of
 from etcdtui.procedures.engine.job_follower import job_of
 from etcdtui.procedures.engine.locks import lift_left
 from etcdtui.procedures.engine.procedure import WARNING, HostCommand, HostJob, Procedure
-from etcdtui.procedures.engine.unfinished_jobs import known_living, unended
+from etcdtui.procedures.engine.unfinished_jobs import known_living, parse_job, unended
+from etcdtui.procedures.journal.ownership import ClusterJournal
 from etcdtui.procedures.journal.reader import RunRecord
-from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import refuse_read_only
 from etcdtui.procedures.states import StepState
 from etcdtui.refusals import Refusal
@@ -25,6 +27,7 @@ from etcdtui.remote import jobs
 from etcdtui.text import age, clean
 
 REACH = 4.0  # seconds to wait for a host when describing an interrupted run
+SETTLE_TIMEOUT_SECONDS = 10.0  # for members and hosts, which show whose a run under a former name is
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,13 +48,15 @@ class Interruption:
 class Interruptions:
     """Finds the interrupted runs in the journal."""
 
-    def __init__(self, cluster: Cluster, journal: Journal) -> None:
+    def __init__(self, cluster: Cluster, journal: ClusterJournal) -> None:
         self._cluster = cluster
         self._journal = journal
 
     def all(self, *, look: bool = True) -> Sequence[Interruption]:
         """Resumable runs on this cluster, newest first. ``look`` checks the present state on
         their hosts, which may take a while."""
+        if look:
+            self._attribute_runs(self.list_unattributed())
         runs = self._journal.runs(self._cluster.name)
         found = [run for run in runs if run.resumable or run.half_done]
         return [self._described(run, look=look) for run in found]
@@ -61,13 +66,23 @@ class Interruptions:
 
         Raises JournalError if there is no such run, NotAllowed if it cannot be resumed.
         """
+        self._attribute_runs([self._journal.read(run_id)])
         run = self._journal.read(run_id)
         title = f"“{clean(run.title)}”"
+        if self._journal.may_own(run):
+            raise NotAllowed(
+                f"{title} was recorded under the name {clean(run.recorded_cluster)}, which other clusters "
+                f"may have had. Nothing shows that it is a run on {self._cluster.name}.",
+                f"If you know that it is: {name_command('resume', run.id, '--adopt')}",
+                code=Refusal.OTHER_CLUSTER,
+            )
         if run.cluster != self._cluster.name:
             name = clean(run.cluster)
             raise NotAllowed(
                 f"{title} is a run on {name}, not on {self._cluster.name}.",
-                f"Try --cluster {name}.",
+                "Open the cluster that it ran on, with --context or --cluster."
+                if self._journal.has_former_name(run)
+                else f"Try --cluster {name}.",
                 code=Refusal.OTHER_CLUSTER,
             )
         if run.alive:
@@ -86,6 +101,36 @@ class Interruptions:
                 f"{title} is {how}: {clean(run.sentence, 1000)}", "Start it again.", code=Refusal.RUN_ENDED
             )
         return self._described(run)
+
+    def list_unattributed(self) -> Sequence[RunRecord]:
+        """Resumable runs under a former name that may be of this cluster or of another one."""
+        unassigned = (run for run in self._journal.runs() if run.cluster == run.recorded_cluster)
+        return [run for run in unassigned if self._journal.may_own(run) and (run.resumable or run.half_done)]
+
+    def adopt(self, run_id: str) -> None:
+        """Assign a run under a former name to this cluster, unless its record names other members."""
+        if self._journal.may_own(self._journal.read(run_id)):
+            self._journal.assign(run_id, self._cluster.name)
+
+    def _attribute_runs(self, runs: Sequence[RunRecord]) -> None:
+        """Wait for the members, by which the journal knows most runs; look on the hosts for the others."""
+        if not any(map(self._journal.may_own, runs)):
+            return
+        self._cluster.wait(settled, SETTLE_TIMEOUT_SECONDS)
+        for run in runs:
+            if self._journal.may_own(self._journal.read(run.id)) and self._has_job_here(run):
+                self._journal.assign(run.id, self._cluster.name)
+
+    def _has_job_here(self, run: RunRecord) -> bool:
+        """Whether a host of this cluster has the record of the run's last job, whose ID is unique."""
+        last = next(filter(None, map(parse_job, reversed(run.entries))), None)
+        if last is None:
+            return False
+        try:
+            state = jobs.look(self._cluster.runner(last.host), last.job, timeout=REACH).state
+        except EtcdTuiError:
+            return False
+        return state in {"running", "ended", "vanished"}
 
     def resume(self, interruption: Interruption) -> Procedure:
         """The procedure to run again. Raises NotAllowed."""

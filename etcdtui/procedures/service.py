@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring import Cluster
 from etcdtui.monitoring.readiness import settled
+from etcdtui.procedures.journal.ownership import ClusterJournal
 from etcdtui.procedures.journal.reader import JournalError, RunRecord
-from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.service import RestoreOperations
 
 if TYPE_CHECKING:
@@ -34,10 +34,12 @@ FIRST_LOOK = 10.0  # seconds after the start in which a plan waits for all sourc
 class Operations(RestoreOperations):
     """``state`` is the folder with the journal and exported incidents."""
 
+    _journal: ClusterJournal
+
     def __init__(self, cluster: Cluster, state: Path) -> None:
         self._cluster = cluster
         self._state = state
-        self._journal = Journal(state / "journal")
+        self._journal = ClusterJournal(state / "journal", cluster)
         self._handles: list[Handle] = []
 
     def plan(self, request: PlanRequest, view: ClusterView | None = None) -> Procedure:
@@ -93,6 +95,14 @@ class Operations(RestoreOperations):
     def interruption(self, run_id: str) -> Interruption:
         """Raises JournalError if there is no such run, NotAllowed if it cannot be resumed."""
         return self._interruptions.of(run_id)
+
+    def unattributed(self) -> Sequence[RunRecord]:
+        """Resumable runs under a former name that may be of this cluster or of another one."""
+        return self._interruptions.list_unattributed()
+
+    def adopt(self, run_id: str) -> None:
+        """Take the user's word that a run under a former name is of this cluster. Raises JournalError."""
+        self._interruptions.adopt(run_id)
 
     def may_go_on(self, run_id: str) -> bool:
         """Whether the run can be resumed or repeated."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
@@ -36,7 +37,8 @@ class ConfiguredStore:
 
 @dataclass(frozen=True, slots=True)
 class BackupLocations:
-    """``folder``: on this machine. ``max_age``: seconds after which the last backup counts as too old."""
+    """``folder``: on this machine. ``max_age``: seconds after which the last backup counts as too old.
+    ``former_folders``: on this machine, with backups from under a former name, also of other clusters."""
 
     cluster: str
     folder: Path
@@ -44,6 +46,12 @@ class BackupLocations:
     rule: Rule = field(default_factory=Rule)
     rule_on_hosts: Rule = field(default_factory=Rule)
     max_age: float = 86400.0
+    former_folders: tuple[Path, ...] = ()
+
+    def locate(self, name: str) -> Path:
+        """The local folder of the backup ``name``: where it is, or else where a new one belongs."""
+        candidates = (folder / name for folder in (self.folder, *self.former_folders))
+        return next(filter(os.path.isdir, candidates), self.folder / name)
 
     @property
     def rules(self) -> tuple[Rule, ...]:

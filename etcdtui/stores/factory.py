@@ -72,7 +72,7 @@ def settings_of(kind: str) -> type[StoreSettings]:
 
 
 def open_backup_locations(
-    cluster: str, backups: BackupsConfig, stores: Sequence[StoreConfig]
+    cluster: str, backups: BackupsConfig, stores: Sequence[StoreConfig], former_folders: Sequence[Path] = ()
 ) -> BackupLocations:
     """Where the backups of ``cluster`` are kept. Stores and recipients are opened when they are used.
 
@@ -94,6 +94,7 @@ def open_backup_locations(
         backups.keep,
         backups.keep_on_hosts,
         backups.max_age * 3600,
+        tuple(former_folders),
     )
 
 

@@ -71,10 +71,11 @@ def _remembered(options: argparse.Namespace) -> tuple[str, ClusterVersion]:
     from etcdtui.monitoring.saved_inventory import path_of, recall
 
     try:
-        name = cluster_config(options).name
+        config = cluster_config(options)
     except EtcdTuiError:
         return "", ClusterVersion()
-    return name, ClusterVersion(recall(path_of(state_directory(), name)).openshift_id)
+    saved = recall(path_of(state_directory(), config.name), config.api_cluster)
+    return config.name, ClusterVersion(saved.openshift_id)
 
 
 def verify(

@@ -10,7 +10,8 @@ import os
 import stat
 import time
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -27,6 +28,8 @@ from etcdtui.model.backups.listing import (
     sets_in,
 )
 from etcdtui.model.backups.locations import HERE, BackupCopy, Location, LocationKind
+from etcdtui.model.backups.origin import identify
+from etcdtui.model.cluster.backup_inventory import identity_of
 from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.hosts.connections import is_local
@@ -57,37 +60,58 @@ class LocationWatcher(Watcher):
 
 
 class LocalBackupsWatcher(LocationWatcher):
-    """The cluster's folder on this machine, one folder for each backup. If missing: no backups."""
+    """The cluster's folder on this machine, one folder for each backup. If missing: no backups.
+
+    Of the ``former`` folders, which other clusters may have used too, only what is known to be of this one.
+    """
 
     period = 5.0
 
-    def __init__(self, folder: Path, state: ClusterState, *, on_host: bool = False) -> None:
+    def __init__(
+        self, folder: Path, state: ClusterState, *, on_host: bool = False, former: Sequence[Path] = ()
+    ) -> None:
         super().__init__(replace(HERE, on_host=on_host), state)
         self._folder = folder
+        self._former = former
         # folder -> its mtime in ns, its backups
-        self._known: dict[str, tuple[int, tuple[BackupCopy, ...]]] = {}
+        self._known: dict[Path, tuple[int, tuple[BackupCopy, ...]]] = {}
 
     def round(self) -> None:
         now = self.state.clock()
+        known = {} if self.poked else self._known
         try:
-            folders = self._folders()
-            known = {} if self.poked else self._known
-            self._known = {name: self._looked(name, at, known.get(name), now) for name, at in folders.items()}
+            found = self._list_backups(self._folder, known, now)
         except OSError as exc:
             raise EtcdTuiError(
                 f"The backups on this machine, in {exc.filename or self._folder}, cannot be listed: "
                 f"{exc.strerror or exc}.",
                 "Repair the folder, or name another one in clusters.toml.",
             ) from exc
-        copies = [placed for name in sorted(self._known, reverse=True) for placed in self._known[name][1]]
+        for former in self._former:
+            with suppress(OSError):  # it must not hide the cluster's own folder
+                found |= self._list_backups(former, known, now)
+        self._known = found
+        cluster = identity_of(self.state.view())
+        copies = [
+            copy
+            for folder in sorted(found, key=lambda path: path.name, reverse=True)
+            for copy in found[folder][1]
+            if folder.parent == self._folder or identify(copy.manifest, cluster).foreign is False
+        ]
         self.state.place_found(self.place, tuple(copies))
 
-    def _folders(self) -> dict[str, int]:
+    def _list_backups(
+        self, parent: Path, known: Mapping[Path, tuple[int, tuple[BackupCopy, ...]]], now: float
+    ) -> dict[Path, tuple[int, tuple[BackupCopy, ...]]]:
+        folders = self._folders(parent)
+        return {folder: self._looked(folder, at, known.get(folder), now) for folder, at in folders.items()}
+
+    def _folders(self, parent: Path) -> dict[Path, int]:
         """Backup folders with their mtime, ns."""
         try:
-            with os.scandir(self._folder) as entries:
+            with os.scandir(parent) as entries:
                 return {
-                    entry.name: entry.stat(follow_symlinks=False).st_mtime_ns
+                    parent / entry.name: entry.stat(follow_symlinks=False).st_mtime_ns
                     for entry in entries
                     if entry.is_dir(follow_symlinks=False) and not entry.name.startswith(".")
                 }
@@ -95,12 +119,12 @@ class LocalBackupsWatcher(LocationWatcher):
             return {}
 
     def _looked(
-        self, name: str, changed: int, known: tuple[int, tuple[BackupCopy, ...]] | None, now: float
+        self, folder: Path, changed: int, known: tuple[int, tuple[BackupCopy, ...]] | None, now: float
     ) -> tuple[int, tuple[BackupCopy, ...]]:
         quiet = now - changed / 1e9 > ARRIVING
         if known is not None and known[0] == changed and quiet and all(_unchanged(p) for p in known[1]):
             return known
-        return changed, list_folder(self.place, self._folder / name, now)
+        return changed, list_folder(self.place, folder, now)
 
 
 def list_folder(place: Location, folder: Path, now: float) -> tuple[BackupCopy, ...]:
@@ -259,13 +283,17 @@ class Places:
     ) -> None:
         on_host = any(is_local(host) for host in hosts)
         self._manifests = HostManifestsWatcher(state, runner, layout_of)
-        self.near: tuple[Watcher, ...] = (
-            LocalBackupsWatcher(locations.folder, state, on_host=on_host),
-            self._manifests,
-        )
+        self._former = locations.former_folders
+        self._local = LocalBackupsWatcher(locations.folder, state, on_host=on_host, former=self._former)
+        self.near: tuple[Watcher, ...] = (self._local, self._manifests)
         self.stores: tuple[Watcher, ...] = tuple(
             StoreWatcher(store.name, locations.cluster, store.open, state) for store in locations.stores
         )
+
+    def identify_again(self) -> None:
+        """The members have changed, which show whose the backups in former folders are."""
+        if self._former:
+            self._local.poke()
 
     def lists(self, watcher: Watcher) -> bool:
         return isinstance(watcher, LocationWatcher)

@@ -90,4 +90,4 @@ class BackupFolders:
     @classmethod
     def of(cls, locations: BackupLocations, stamp: str, host: str) -> BackupFolders:
         name = folder_name(stamp, host)
-        return cls(locations.folder / name, f"{safe(locations.cluster)}/{name}")
+        return cls(locations.locate(name), f"{safe(locations.cluster)}/{name}")

@@ -78,7 +78,7 @@ def identity_of(store: ConfiguredStore, asked: str) -> Path:
 @deferred_work
 def fetch_files(world: StepContext, report: Reporter, wanted: Wanted) -> CheckResult:
     """Download both files, the small one first: it shows early whether the identity fits."""
-    folder = world.backup_locations.folder / wanted.folder
+    folder = world.backup_locations.locate(wanted.folder)
     own_folder(folder)
     with alone_in(folder):
         if (manifest := _noted(folder)) is not None and _all_here(folder, manifest):
@@ -162,7 +162,7 @@ def _is_there(sealed: Path, piece: _Piece, report: Reporter) -> bool:
 @deferred_work
 def prove_here(world: StepContext, report: Reporter, wanted: Wanted) -> CheckResult:
     """Verify every byte of both files, and only then write their manifest."""
-    folder = world.backup_locations.folder / wanted.folder
+    folder = world.backup_locations.locate(wanted.folder)
     with alone_in(folder):
         return _prove(world, wanted, folder, report)
 

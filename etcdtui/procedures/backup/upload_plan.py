@@ -74,7 +74,7 @@ def build(procedure_id: str, cluster: str, decided: UploadDecision) -> Procedure
 
     def homes(world: StepContext) -> BackupFolders:
         return BackupFolders(
-            world.backup_locations.folder / folder, f"{safe(world.backup_locations.cluster)}/{folder}"
+            world.backup_locations.locate(folder), f"{safe(world.backup_locations.cluster)}/{folder}"
         )
 
     stays = "The copy on this machine stays; the upload can be started again."

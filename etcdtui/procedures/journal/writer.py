@@ -14,7 +14,7 @@ import re
 import time
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -33,6 +33,7 @@ from etcdtui.text import age, clean
 __all__ = ["Entry", "Journal", "JournalError", "Record", "RunRecord", "refuse_second_run", "without_secrets"]
 
 _ID = re.compile(r"^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$")
+_ASSIGNMENT = ".cluster"
 _SECRETS = re.compile(
     r"-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|\Z)"
     r"|(?<=://)[^/\s:@]+:[^/\s@]+(?=@)"
@@ -150,14 +151,34 @@ class Journal:
         found = read(path)
         if found is None:
             raise JournalError(f"{path} holds no record of a procedure.", "It may be of another program.")
-        return found
+        return self._attribute(found)
+
+    def assign(self, run: str, cluster: str) -> None:
+        """Note the present name of a run's cluster, beside the record: earlier versions may still read or
+        write that. Raises JournalError."""
+        path = self._path(run).with_suffix(_ASSIGNMENT)
+        try:
+            descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
+            with open(descriptor, "w", encoding="utf-8") as file:
+                json.dump(cluster, file)
+        except OSError as exc:
+            raise _unwritable(path, exc) from exc
+
+    def _attribute(self, run: RunRecord) -> RunRecord:
+        """The run under the present name of its cluster."""
+        try:
+            cluster = json.loads(run.path.with_suffix(_ASSIGNMENT).read_bytes())
+        except (OSError, ValueError):
+            return run
+        return replace(run, cluster=cluster) if isinstance(cluster, str) else run
 
     def runs(self, cluster: str | None = None) -> list[RunRecord]:
         """All runs, newest first; unreadable files are skipped."""
         found: list[RunRecord] = []
         for path in self._files():
             with suppress(JournalError):
-                run = read(path)
+                recorded = read(path)
+                run = self._attribute(recorded) if recorded else None
                 if run is not None and cluster in (None, run.cluster):
                     found.append(run)
         return sorted(found, key=lambda r: (r.began, r.id), reverse=True)

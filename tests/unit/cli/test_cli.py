@@ -251,7 +251,7 @@ def test_a_kubeconfig_alone_names_the_cluster_after_its_server(tmp_path: Path) -
     found = config.from_kubeconfig(str(file), None).cluster(None)
     assert (found.name, found.ssh.user, found.discover) == ("prod.example.com", "core", True)
     (tmp_path / "broken").write_text("][")
-    assert config.from_kubeconfig(str(tmp_path / "broken"), "admin").cluster(None).name == "admin"
+    assert config.from_kubeconfig(str(tmp_path / "broken"), "admin").cluster(None).name.startswith("admin-")
 
 
 class TestStatus:

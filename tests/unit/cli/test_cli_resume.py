@@ -16,9 +16,11 @@ from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.interruptions import Interruption
+from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Choice, Ending
 from tests.procedures import procedure, run
+from tests.support.records import make_record
 from tests.unit.procedures.engine.test_engine_work import work_step
 
 FIRST = Interruption("backup-1", "“Back up” was interrupted 14 min ago at step 4 of 9.", "It has ended well.")
@@ -33,6 +35,9 @@ class Past:
 
     def interrupted(self) -> Sequence[Interruption]:
         return self.found
+
+    def unattributed(self) -> Sequence[RunRecord]:
+        return ()
 
     def interruption(self, run_id: str) -> Interruption:
         raise NotAllowed(f"{run_id} is done: it lies everywhere.", "Start it again.")
@@ -86,3 +91,22 @@ def test_work_that_failed_may_be_tried_again(tmp_path: Path, may: bool) -> None:
     if may:
         journal.abandon(made.id, "not wanted", 0.0)
         assert not journal.read(made.id).retriable
+
+
+def test_run_under_a_former_name_is_mentioned_and_adopted_on_request(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    adopted: list[str] = []
+
+    class FormerPast(Past):
+        adopt = adopted.append
+
+        def unattributed(self) -> Sequence[RunRecord]:
+            return [make_record("prune", {}, run_id="prune-3")]
+
+    assert resume(monkeypatch, FormerPast()) == 0
+    assert "resume prune-3 --adopt" in capsys.readouterr().err
+    resume(monkeypatch, FormerPast(), "prune-3")
+    assert not adopted
+    cli_resume.resume(ClusterConfig("prod"), "prune-3", yes=False, as_json=False, adopt=True)
+    assert adopted == ["prune-3"]

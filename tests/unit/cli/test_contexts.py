@@ -84,7 +84,9 @@ def test_context_of_a_configured_cluster_opens_that_with_its_own_login(home: Pat
     configure(home, f'[clusters.prod]\nkubeconfig = "{home}/other"\ncolour = "red"\nhosts = ["a.invalid"]\n')
     contexts = start()
     prod = switch(contexts, "prod")
-    assert switch(contexts, "two") == replace(prod, kubeconfig="", context="two")
+    assert switch(contexts, "two") == replace(
+        prod, kubeconfig="", context="two", former_names=("two.invalid", "two", "cluster")
+    )
     assert switch(contexts, "one").name == "one.invalid"
 
 
@@ -97,36 +99,36 @@ def test_context_gets_no_hosts_of_what_may_be_another_cluster(home: Path, server
     assert switch(start(), "one").hosts == ()
 
 
-def test_context_is_refused_if_another_cluster_has_the_name_of_its_records(home: Path) -> None:
+def test_context_gets_another_name_if_a_configured_cluster_has_its_own(home: Path) -> None:
     configure(home, '[clusters."two.invalid"]\nhosts = ["a.invalid"]\n')
-    with pytest.raises(ConfigError):
-        start().prepare("two")
+    contexts = start()
+    configured, context = switch(contexts, "two.invalid"), switch(contexts, "two")
+    assert context.name != configured.name and configured.name not in context.former_names
+    assert context.backups.directory != configured.backups.directory and not context.hosts
 
 
 def test_first_hosts_are_refused_with_the_api_of_another_cluster(home: Path) -> None:
     contexts = start(ssh="core@a.invalid", kubeconfig=str(home / "kubeconfig"))
     switch(contexts, "two")
-    write_kubeconfig(home / "kubeconfig", SERVERS, current="two")
+    write_kubeconfig(home / "kubeconfig", SERVERS | {"one": SERVERS["two"]})
     with pytest.raises(ConfigError):
         contexts.prepare("a.invalid")
 
 
-@pytest.mark.parametrize("name", ["tunnel-a", "tunnel-b", "serverless", "on", "unknown"])
-def test_context_that_is_unknown_or_would_share_records_is_refused(home: Path, name: str) -> None:
-    tunnels = {"tunnel-a": "https://t.invalid:1", "tunnel-b": "https://t.invalid:2", "serverless": ""}
-    write_kubeconfig(home / "kubeconfig", SERVERS | tunnels)
+@pytest.mark.parametrize("name", ["serverless", "on", "unknown"])
+def test_context_that_is_unknown_or_has_no_server_is_refused(home: Path, name: str) -> None:
+    write_kubeconfig(home / "kubeconfig", SERVERS | {"serverless": ""})
     contexts = start()
     with pytest.raises(ConfigError):
         contexts.prepare(name)
     assert contexts.current == "one.invalid"
 
 
-def test_first_cluster_is_refused_once_the_current_context_is_another(home: Path) -> None:
+def test_first_cluster_keeps_its_context_when_the_current_one_changes(home: Path) -> None:
     contexts = start()
     switch(contexts, "two")
     write_kubeconfig(home / "kubeconfig", SERVERS, current="two")
-    with pytest.raises(ConfigError):
-        contexts.prepare("one.invalid")
+    assert switch(contexts, "one.invalid").context == "one"
     assert switch(contexts, "one").name == "one.invalid"
 
 

@@ -180,7 +180,11 @@ def test_options_of_the_configuration_are_those_there_are() -> None:
     tables = section(page("configuration").text, "Environment")
     options = {name for name in first_cells(told.replace(tables, ""))}
     assert options <= known
-    missing = {name for name in known - {"discover"} if not re.search(rf"\b{name}\b", told)}
+    missing = {
+        name
+        for name in known - {"discover", "former_names", "api_cluster"}
+        if not re.search(rf"\b{name}\b", told)
+    }
     assert not missing
 
 

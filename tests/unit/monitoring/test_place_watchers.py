@@ -25,6 +25,7 @@ from etcdtui.model.backups.listing import LARGEST, ManifestReading, parse_manife
 from etcdtui.model.backups.locations import HERE, BackupCopy, Location, LocationKind, LocationView
 from etcdtui.model.backups.manifest import File, to_json
 from etcdtui.model.cluster.platform import HostFacts
+from etcdtui.model.members import Member, MemberList
 from etcdtui.model.readings import Reading
 from etcdtui.monitoring import Cluster
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
@@ -100,6 +101,27 @@ class TestHere:
         (found,) = sets(b)
         assert found.proven and found.set.directory == str(folder) and found.set.host == "here"
         assert b.view().known_backups[0].off_cluster
+
+    def test_former_folder_gives_only_backups_that_are_known_to_be_of_this_cluster(
+        self, tmp_path: Path
+    ) -> None:
+        def write_backup(host: str, **changes: Any) -> Path:
+            content = json.dumps(to_json(replace(SMALL, cluster="cluster", **changes))).encode()
+            return backup_in(tmp_path / "cluster" / f"{STAMP}-{host}", told=content)
+
+        ours = write_backup("ours")
+        write_backup("theirs", members=(Member(77, "masternode1", ("https://192.0.2.1:2380",), ()),))
+        backup_in(tmp_path / "cluster" / f"{STAMP}-unverified", told=None)
+        b = board()
+        locations = BackupLocations("prod", tmp_path / "prod", former_folders=(tmp_path / "cluster",))
+        watcher = LocalBackupsWatcher(locations.folder, b, former=locations.former_folders)
+        once(watcher)
+        assert sets(b) == ()
+        b.members(MemberList(1, SMALL.members))
+        once(watcher)
+        assert [copy.set.directory for copy in sets(b)] == [str(ours)]
+        assert locations.locate(ours.name) == ours
+        assert locations.locate("new") == tmp_path / "prod" / "new"
 
     def test_what_changes_is_seen_and_what_does_not_is_no_news(self, tmp_path: Path) -> None:
         b = board()

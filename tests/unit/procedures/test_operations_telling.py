@@ -6,6 +6,7 @@ import stat
 from pathlib import Path
 from typing import Any, cast
 
+from etcdtui.config.clusters import ClusterConfig
 from etcdtui.model.cluster.health import judge
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.journal.writer import Journal
@@ -18,6 +19,7 @@ from tests.views import NOW, healthy
 
 class Opened(FakeWorld):
     name = "prod"
+    config = ClusterConfig(name)
 
 
 def done(folder: Path, number: int, cluster: str) -> None:

@@ -43,7 +43,7 @@ def samples(entries: Iterable[Entry], count: int = SAMPLES, total: int = 0) -> l
 @deferred_work
 def _compare(world: StepContext, report: Reporter, decided: RestoreDecision) -> CheckResult:
     backup, host = decided.backup, decided.recovery.host
-    folder = world.backup_locations.folder / backup.home if backup.host else Path(backup.directory)
+    folder = world.backup_locations.locate(backup.home) if backup.host else Path(backup.directory)
     with Contents(folder / backup.snapshot.name, cancelled=report.cancelled.is_set) as contents:
         chosen = samples(contents.live(), total=backup.live_keys)
     if not chosen:

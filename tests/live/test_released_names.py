@@ -1,0 +1,105 @@
+"""Records that a released program wrote under the name "cluster" go to their cluster, and to no other."""
+
+import io
+import json
+import os
+import socket
+import subprocess
+import sys
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.states import Ending
+from tests.live.labs import Lab
+from tests.waiting import GIVE_UP
+
+pytestmark = [pytest.mark.live, pytest.mark.long]
+
+RELEASE = "37de8766"
+ROOT = Path(__file__).parents[2]
+
+
+@pytest.fixture
+def released(tmp_path):
+    done = subprocess.run(["git", "archive", RELEASE, "etcdtui"], cwd=ROOT, capture_output=True, check=False)
+    if done.returncode:
+        pytest.skip(f"git has no commit {RELEASE} here")
+    with tarfile.open(fileobj=io.BytesIO(done.stdout)) as archive:
+        archive.extractall(tmp_path / RELEASE, filter="data")
+    return tmp_path / RELEASE
+
+
+@pytest.fixture
+def closed_port():
+    with socket.socket() as reserved:
+        reserved.bind(("", 0))
+        yield reserved.getsockname()[1]
+
+
+@pytest.fixture
+def use_context(tmp_path, monkeypatch, closed_port):
+    """KUBECONFIG has a lab and a cluster whose API is down, both after a file that only chooses one."""
+    for variable in ("XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_DATA_HOME"):
+        monkeypatch.setenv(variable, str(tmp_path))
+    ssh = tmp_path / "bin" / "ssh"  # for ssh -G: the nodes' port 22 would be this machine's
+    ssh.parent.mkdir()
+    ssh.write_text(f"#!/bin/sh\necho port {closed_port}\n")
+    ssh.chmod(0o700)
+    monkeypatch.setenv("PATH", f"{ssh.parent}:{os.environ['PATH']}")
+    down = {
+        "contexts": [{"name": "down", "context": {"cluster": "down"}}],
+        "clusters": [{"name": "down", "cluster": {"server": f"https://127.0.0.1:{closed_port}"}}],
+    }
+    (tmp_path / "down").write_text(json.dumps(down))
+    with Lab(ssh="none", keys=200) as lab:
+        kubeconfig = lab.directory / "kubeconfig"
+        monkeypatch.setenv("KUBECONFIG", f"{tmp_path}/current:{kubeconfig}:{tmp_path}/down")
+
+        def use(context):
+            name = json.loads(kubeconfig.read_text())["current-context"] if context == "lab" else context
+            empty = {"clusters": [], "contexts": [], "users": []}
+            (tmp_path / "current").write_text(json.dumps({"current-context": name, **empty}))
+
+        yield use
+
+
+def start(program, *words):
+    argv = [sys.executable, "-m", "etcdtui", *words, "--json"]
+    env = {**os.environ, "PYTHONPATH": str(program)}
+    return subprocess.Popen(argv, cwd=program, env=env, stdout=subprocess.PIPE, text=True)
+
+
+def run(program, *words):
+    with start(program, *words) as process:
+        output, _ = process.communicate(timeout=3 * GIVE_UP)
+    return process.returncode, output
+
+
+def test_records_under_the_shared_name_go_only_to_their_cluster(released, use_context, tmp_path):
+    use_context("lab")
+    assert run(released, "backup")[0] == 0
+    with start(released, "backup") as process:
+        for event in map(json.loads, process.stdout):
+            if (event.get("step"), event.get("state")) == ("take", "done"):
+                break
+        process.kill()
+    journal = Journal(tmp_path / "etcdtui" / "journal")
+    interrupted, _ = journal.runs("cluster")
+    assert interrupted.resumable and (tmp_path / "etcdtui" / "clusters" / "cluster.json").exists()
+
+    use_context("down")
+    status = json.loads(run(ROOT, "status")[1])
+    assert (status["hosts"], status["known_backups"]) == ([], [])
+    assert json.loads(run(ROOT, "resume", interrupted.id)[1])["code"] == "other-cluster"
+
+    use_context("lab")
+    code, output = run(ROOT, "resume", "--yes")
+    assert (code, journal.read(interrupted.id).ending) == (0, Ending.DONE), output
+    newer, older = json.loads(run(ROOT, "backups")[1])["backups"]
+    assert newer["off_cluster"] and older["off_cluster"]
+    (local,) = (copy["location"] for copy in older["copies"] if copy["kind"] != "host")
+    assert Path(local).parent.name == "cluster"
+    assert run(ROOT, "verify", older["stamp"], "--cluster", "cluster")[0] == 0

@@ -1,0 +1,195 @@
+"""One cluster has one name by every route, and two clusters never get the same records."""
+
+from __future__ import annotations
+
+import argparse
+import base64
+from pathlib import Path
+
+import pytest
+import yaml
+
+from etcdtui.cli.cluster import cluster_config
+from etcdtui.cli.contexts import Contexts
+from etcdtui.config.clusters import ClusterConfig
+from etcdtui.config.user import state_directory
+from etcdtui.monitoring.saved_inventory import Inventory, Memory, path_of, remember
+
+PROD, TEST = "https://api.prod.invalid:6443", "https://api.test.invalid:6443"
+
+
+def write_kubeconfig(path: Path, context: str, server: str, **cluster: object) -> str:
+    document = {
+        "current-context": context,
+        "contexts": [{"name": context, "context": {"cluster": context}}],
+        "clusters": [{"name": context, "cluster": {"server": server, **cluster}}],
+    }
+    path.write_text(yaml.safe_dump(document))
+    return str(path)
+
+
+def embed_ca(text: str) -> dict[str, str]:
+    return {"certificate-authority-data": base64.b64encode(text.encode()).decode()}
+
+
+@pytest.fixture(autouse=True)
+def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """KUBECONFIG has three files; the first only chooses the context."""
+    for variable in ("XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_DATA_HOME"):
+        monkeypatch.setenv(variable, str(tmp_path))
+    (tmp_path / "etcdtui").mkdir()
+    (tmp_path / "current").write_text("current-context: prod")
+    write_kubeconfig(tmp_path / "prod", "prod", PROD)
+    write_kubeconfig(tmp_path / "test", "test", TEST)
+    monkeypatch.setenv("KUBECONFIG", f"{tmp_path}/current:{tmp_path}/prod:{tmp_path}/test")
+    return tmp_path
+
+
+def configure(home: Path, text: str) -> None:
+    (home / "etcdtui" / "clusters.toml").write_text(text)
+
+
+def select(**flags: object) -> ClusterConfig:
+    return cluster_config(argparse.Namespace(**flags))
+
+
+def switch_to(name: str) -> ClusterConfig:
+    contexts = Contexts(argparse.Namespace(context="test"), select(context="test"))
+    contexts.prepare(name)
+    return contexts.take(name).config
+
+
+def list_records(config: ClusterConfig) -> set[object]:
+    return {config.name, config.backups.directory, path_of(state_directory(), config.name)}
+
+
+def save_hosts(config: ClusterConfig) -> None:
+    inventory = Inventory((("master-0", "192.0.2.1"),), api_cluster=config.api_cluster)
+    remember(path_of(state_directory(), config.name), inventory)
+
+
+def recall_hosts(config: ClusterConfig) -> tuple[tuple[str, str], ...]:
+    return Memory(path_of(state_directory(), config.name), config.api_cluster).recall().hosts
+
+
+def test_cluster_in_a_later_file_has_one_name_by_every_route(home: Path) -> None:
+    routes = [select(), select(context="prod"), select(kubeconfig=str(home / "prod")), switch_to("prod")]
+    assert {config.name for config in routes} == {"prod.invalid"}
+    (home / "current").write_text("current-context: test")
+    assert select().name == "test.invalid"
+
+
+@pytest.mark.parametrize("login", ['kubeconfig = "{home}/prod"', 'kubeconfig = ""\ncontext = "prod"'])
+def test_configured_cluster_keeps_name_and_read_only_by_every_route(home: Path, login: str) -> None:
+    configure(home, f'[clusters.live]\nread_only = true\nhosts = ["m1.invalid"]\n{login.format(home=home)}')
+    other_login = write_kubeconfig(home / "other", "kim", "https://API-INT.prod.invalid:6443/")
+    routes = [
+        select(),
+        select(context="prod"),
+        select(kubeconfig=other_login),
+        select(ssh="core@m1.invalid"),
+        select(ssh="core@m1.invalid", context="prod"),
+        switch_to("prod"),
+        switch_to("live"),
+    ]
+    assert {(config.name, config.read_only) for config in routes} == {("live", True)}
+    assert all({"prod.invalid", "prod", "cluster"} <= set(config.former_names) for config in routes)
+    assert select(ssh="core@m2.invalid", context="prod").read_only
+    assert not select(context="test").read_only
+
+
+def test_listed_host_with_the_api_of_another_cluster_does_not_get_its_records(home: Path) -> None:
+    configure(home, f'[clusters.live]\nhosts = ["m1.invalid"]\nkubeconfig = "{home}/prod"')
+    assert select(ssh="core@m1.invalid", context="test").name == "m1.invalid"
+
+
+def test_cluster_that_follows_the_environment_lends_no_hosts_to_a_context(
+    home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    configure(home, '[clusters.live]\nhosts = ["m1.invalid"]\nkubeconfig = ""\ncontext = "admin"')
+    monkeypatch.setenv("KUBECONFIG", write_kubeconfig(home / "installer", "admin", TEST))
+    config = select(context="admin")
+    assert (config.name, config.hosts) == ("test.invalid", ())
+
+
+def test_broken_clusters_toml_opens_a_context_read_only(
+    home: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    configure(home, "[clusters.live]\nread_onl = true")
+    assert select(context="prod").read_only and switch_to("prod").read_only
+    assert "read_onl" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        ({"server": PROD}, {"server": "https://api.prod.invalid:7443"}),
+        ({"server": PROD}, {"server": "https://prod.invalid:6443"}),
+        ({"server": "https://rancher.invalid/k8s/c-1"}, {"server": "https://rancher.invalid/k8s/c-2"}),
+        (
+            {"server": "https://127.0.0.1:1", **embed_ca("a")},
+            {"server": "https://127.0.0.1:2", **embed_ca("a")},
+        ),
+        (
+            {"server": "https://[::1]:6443", **embed_ca("a")},
+            {"server": "https://[::1]:6443", **embed_ca("b")},
+        ),
+        ({"server": "https://localhost:6443"}, {"server": "https://localhost:6443"}),
+        (
+            {"server": "https://192.0.2.1:6443"},
+            {"server": "https://192.0.2.1:6443", "proxy-url": "p.invalid"},
+        ),
+        ({"server": ""}, {"server": ""}),
+    ],
+)
+def test_kubeconfigs_of_two_clusters_share_no_records(home: Path, first: dict, second: dict) -> None:
+    one = select(kubeconfig=write_kubeconfig(home / "a", "admin", **first), context="admin")
+    other = select(kubeconfig=write_kubeconfig(home / "b", "admin", **second), context="admin")
+    assert list_records(one).isdisjoint(list_records(other))
+
+
+def test_tunnel_has_one_name_whether_its_ca_is_embedded_or_a_file(home: Path) -> None:
+    (home / "ca.crt").write_text("a\n")
+    embedded = write_kubeconfig(home / "a", "one", "https://localhost:6443", **embed_ca("a"))
+    named = write_kubeconfig(
+        home / "b", "two", "https://localhost:6443", **{"certificate-authority": "ca.crt"}
+    )
+    assert select(kubeconfig=embedded).name == select(kubeconfig=named).name
+
+
+def test_forwarded_ssh_ports_share_no_records() -> None:
+    assert list_records(select(ssh="core@b.invalid:2201")).isdisjoint(
+        list_records(select(ssh="b.invalid:2202"))
+    )
+    assert select(ssh="core@b.invalid:22").name == select(ssh="b.invalid").name == "b.invalid"
+
+
+def test_configured_names_that_differ_in_special_characters_share_no_records(home: Path) -> None:
+    configure(home, '[clusters."生产"]\n[clusters."测试"]\n')
+    assert list_records(select(cluster="生产")).isdisjoint(list_records(select(cluster="测试")))
+
+
+def test_current_context_is_fixed_when_the_cluster_is_opened(home: Path) -> None:
+    assert select().context == "prod"
+    configure(home, '[clusters.any]\nkubeconfig = ""')
+    assert select().context == "prod"
+
+
+def test_hosts_saved_with_another_api_are_not_recalled(home: Path) -> None:
+    configure(home, '[clusters.any]\nkubeconfig = ""')
+    save_hosts(select())
+    assert recall_hosts(select())
+    (home / "current").write_text("current-context: test")
+    assert not recall_hosts(select())
+
+
+@pytest.mark.parametrize("server", ["https://localhost:6443", ""])
+def test_hosts_are_not_recalled_for_a_login_that_may_reach_any_cluster(home: Path, server: str) -> None:
+    config = select(kubeconfig=write_kubeconfig(home / "a", "admin", server))
+    save_hosts(config)
+    assert not recall_hosts(config)
+
+
+def test_cluster_flag_still_accepts_the_former_name(home: Path) -> None:
+    kubeconfig = write_kubeconfig(home / "a", "admin", "https://192.0.2.1:6443")
+    assert select(kubeconfig=kubeconfig, cluster="192.0.2.1") == select(kubeconfig=kubeconfig)
