@@ -71,7 +71,7 @@ class Machine:
             text += f" as node {clean(self.node)}"
         if self.deleting and self.hooks:
             text += f"; {listed([clean(h) for h in self.hooks])} still delays the deletion"
-        if self.instance and (phase is not Phase.RUNNING or self.instance != "running"):
+        if self.instance and (phase is not Phase.RUNNING or self.instance.lower() != "running"):
             text += f"; its instance is {clean(self.instance)}"
         return f"{text}: {clean(self.trouble, 200)}." if self.trouble else f"{text}."
 
@@ -103,12 +103,19 @@ def parse_machine(document: Mapping[str, Any]) -> Machine | None:
         node=text_at(status, "nodeRef", "name"),
         names=tuple(dict.fromkeys(a["address"] for a in addresses if a.get("type") in _NAMES)),
         addresses=tuple(dict.fromkeys(a["address"] for a in addresses if a.get("type") not in _NAMES)),
-        instance=text_at(status, "providerStatus", "instanceState"),
+        instance=read_instance_state(document),
         trouble=trouble,
         deleting="deletionTimestamp" in meta,
         hooks=tuple(text_at(h, "owner") or text_at(h, "name") for h in hooks),
         control_plane=in_control_plane(document),
     )
+
+
+def read_instance_state(document: Mapping[str, Any]) -> str:
+    """The state of a Machine's instance in its provider's words; empty if it reports none."""
+    status = dict_at(document, "status", "providerStatus")
+    annotated = text_at(document, "metadata", "annotations", "machine.openshift.io/instance-state")
+    return text_at(status, "instanceState") or text_at(status, "vmState") or annotated
 
 
 def in_control_plane(document: Mapping[str, Any]) -> bool:

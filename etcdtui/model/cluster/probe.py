@@ -159,6 +159,24 @@ class HostSeen:
         return tuple(sorted(found.values(), key=lambda s: -s.weight))
 
 
+# States of an instance in lower case. AWS's "terminated" is final; Google Cloud's is a stopped machine.
+_GONE_STATES = frozenset({"deleted", "deleting"})
+_STOPPED_STATES = frozenset(
+    {
+        "stopped",
+        "stopping",
+        "suspended",
+        "suspending",
+        "deallocated",
+        "deallocating",
+        "poweredoff",
+        "shutoff",
+        "off",
+    }
+)
+_AWS_KIND, _GCP_KIND = "AWSMachineProviderConfig", "GCPMachineProviderSpec"
+
+
 @dataclass(frozen=True, slots=True)
 class MachineSeen:
     """The Machine of the member's node; without a name if the Machine API has none."""
@@ -168,16 +186,20 @@ class MachineSeen:
     state: str = ""  # state reported by the provider: running, stopped, terminated
     message: str = ""
     bare_metal: bool = False  # without a cloud provider
+    provider_kind: str = ""  # of its providerSpec
 
     @property
     def away(self) -> bool:
-        """Whether it will not return by itself."""
-        ended = self.state.lower() in ("terminated", "deleted", "shutting-down")
-        return ended or self.phase in ("Failed", "Deleting") or not self.name
+        """Whether it cannot be started again. A missing Machine does not show that: a host may have been
+        installed by hand, and a deleted Machine takes its Node along."""
+        state = self.state.lower()
+        terminated = self.provider_kind == _AWS_KIND and state in ("terminated", "shutting-down")
+        return terminated or state in _GONE_STATES or self.phase in ("Failed", "Deleting")
 
     @property
     def stopped(self) -> bool:
-        return self.state.lower() in ("stopped", "stopping", "poweredoff", "deallocated", "off")
+        state = self.state.lower()
+        return state in _STOPPED_STATES or (self.provider_kind == _GCP_KIND and state == "terminated")
 
 
 @dataclass(frozen=True, slots=True)

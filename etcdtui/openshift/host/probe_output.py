@@ -29,7 +29,7 @@ from etcdtui.openshift.host.host_output import time_source
 from etcdtui.openshift.host.printed_values import by_word, disk_space, first_line, openssl_date
 from etcdtui.openshift.host.probe_scripts import MANIFEST
 from etcdtui.openshift.json_values import dicts_at, moment, text_at, value_at
-from etcdtui.openshift.machines import in_control_plane
+from etcdtui.openshift.machines import in_control_plane, read_instance_state
 from etcdtui.openshift.paths import Layout
 from etcdtui.text import clean
 
@@ -90,18 +90,20 @@ def parse_member(stdout: bytes, host: str, layout: Layout, asked: host_clock.Ask
 
 def parse_machine(items: Sequence[Mapping[str, Any]], node: str) -> MachineSeen:
     """The Machine of ``node`` among those in the Machine API; without a name if there is none."""
-    control_plane = [item for item in items if in_control_plane(item)] or list(items)
-    for item in control_plane:
+    control_plane = [item for item in items if in_control_plane(item)]
+    for item in control_plane or items:
         names = [value_at(item, "status", "nodeRef", "name")]
         names += [a.get("address") for a in dicts_at(item, "status", "addresses")]
         if node not in names:
             continue
+        provider_kind = _word(item, "spec", "providerSpec", "value", "kind")
         return MachineSeen(
             name=_word(item, "metadata", "name"),
             phase=_word(item, "status", "phase"),
-            state=_word(item, "status", "providerStatus", "instanceState"),
+            state=clean(read_instance_state(item), 200),
             message=_word(item, "status", "errorMessage"),
-            bare_metal="BareMetal" in _word(item, "spec", "providerSpec", "value", "kind"),
+            bare_metal="BareMetal" in provider_kind,
+            provider_kind=provider_kind,
         )
     return MachineSeen(bare_metal=not control_plane)
 

@@ -226,6 +226,51 @@ def test_a_line_that_was_cut_off_still_says_its_message() -> None:
     assert spoken("panic: it") == "panic: it"
 
 
+def make_machine(
+    kind: str, status: dict[str, str], annotation: str = "", role: str = "master"
+) -> dict[str, object]:
+    return {
+        "metadata": {
+            "name": "a-2",
+            "labels": {"machine.openshift.io/cluster-api-machine-role": role},
+            "annotations": {"machine.openshift.io/instance-state": annotation},
+        },
+        "spec": {"providerSpec": {"value": {"kind": kind}}},
+        "status": {"phase": "Running", "nodeRef": {"name": f"{role}3"}, "providerStatus": status},
+    }
+
+
+@pytest.mark.parametrize(
+    ("kind", "status", "annotation", "expected"),
+    [
+        ("AWSMachineProviderConfig", {"instanceState": "terminated"}, "", "gone"),
+        ("AWSMachineProviderConfig", {"instanceState": "shutting-down"}, "", "gone"),
+        ("AWSMachineProviderConfig", {"instanceState": "stopped"}, "", "stopped"),
+        ("GCPMachineProviderSpec", {"instanceState": "TERMINATED"}, "", "stopped"),
+        ("GCPMachineProviderSpec", {"instanceState": "SUSPENDED"}, "", "stopped"),
+        ("GCPMachineProviderSpec", {"instanceState": "RUNNING"}, "", ""),
+        ("AzureMachineProviderSpec", {"vmState": "Deallocated"}, "", "stopped"),
+        ("AzureMachineProviderSpec", {"vmState": "Deallocating"}, "", "stopped"),
+        ("AzureMachineProviderSpec", {"vmState": "Running"}, "Running", ""),
+        ("VSphereMachineProviderSpec", {"instanceState": "poweredOff"}, "", "stopped"),
+        ("OpenstackProviderSpec", {}, "SHUTOFF", "stopped"),
+        ("OpenstackProviderSpec", {}, "DELETED", "gone"),
+        ("UnknownProviderSpec", {"instanceState": "terminated"}, "", ""),
+    ],
+)
+def test_machine_state_is_read_by_its_provider(
+    kind: str, status: dict[str, str], annotation: str, expected: str
+) -> None:
+    machine = parse_machine([make_machine(kind, status, annotation)], "master3")
+    assert (machine.away, machine.stopped) == (expected == "gone", expected == "stopped")
+
+
+def test_master_is_not_gone_when_only_workers_have_machines() -> None:
+    worker = make_machine("VSphereMachineProviderSpec", {"instanceState": "poweredOn"}, role="worker")
+    machine = parse_machine([worker], "master3")
+    assert (machine.name, machine.away) == ("", False)
+
+
 def test_whose_machine_it_is() -> None:
     def machine(
         name: str, node: str, state: str, kind: str = "AWSMachineProviderConfig", role: str = "master"
@@ -244,7 +289,7 @@ def test_whose_machine_it_is() -> None:
     seen = parse_machine(both, "masternode3")
     assert (seen.name, seen.state, seen.away, seen.bare_metal) == ("a-2", "terminated", True, False)
     assert not parse_machine(both, "masternode1").away
-    assert parse_machine(both, "masternode9").away and not parse_machine(both, "masternode9").bare_metal
+    assert not parse_machine(both, "masternode9").away, "it may have been added by hand"
     arbiter = machine("a-arbiter-0", "arbiter1", "stopped", role="arbiter")
     assert parse_machine([*both, arbiter], "arbiter1").name == "a-arbiter-0"
     assert not parse_machine([*both, arbiter], "arbiter1").away, "it is switched off, and can be started"

@@ -306,9 +306,10 @@ def test_a_look_that_the_loss_of_power_ended_is_no_sign_of_life() -> None:
     assert look(view, replace(asked, own_problem=cut)).cause is Cause.NODE_DOWN
 
 
-def test_that_no_machine_stands_for_a_node_is_not_what_proves_it_down() -> None:
+@pytest.mark.parametrize("bare_metal", [True, False])
+def test_that_no_machine_stands_for_a_node_is_not_what_proves_it_down(bare_metal: bool) -> None:
     view, asked = away(10.0, api=nodes(NodeFacts(M3, "192.168.50.12", False, "unreachable")))
-    seen = look(view, replace(asked, machine=MachineSeen("", bare_metal=True)))
+    seen = look(view, replace(asked, machine=MachineSeen("", bare_metal=bare_metal)))
     assert seen.cause is Cause.NODE_DOWN and seen.because[0].startswith("SSH to ")
     assert "the Machine API has no machine for it" in seen.because and "Machine API" not in seen.sentence
 
@@ -325,7 +326,7 @@ def test_without_a_quorum_nobody_is_told_to_replace_a_member() -> None:
     view = replace(view, endpoints=(gone(1), leaderless(2), gone(3, Fault.SILENT)))
     for machine, cause in (
         (MachineSeen("lab-master-2", "Running", "stopped"), Cause.NODE_DOWN),
-        (MachineSeen("lab-master-2", "Running", "terminated"), Cause.MACHINE_GONE),
+        (MachineSeen("lab-master-2", "Failed", "terminated"), Cause.MACHINE_GONE),
     ):
         seen = look(view, replace(asked, machine=machine))
         assert seen.cause is cause and seen.step.endswith("R") and "Replace it" not in seen.step
