@@ -9,6 +9,7 @@ from __future__ import annotations
 import base64
 import binascii
 import copy
+import warnings
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -259,6 +260,8 @@ def _read(request: str) -> _Asked:
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.x509.oid import NameOID
 
+    # Kubernetes allows common names above X.509's 64 characters. catch_warnings is not safe among threads.
+    warnings.filterwarnings("ignore", "Attribute's length must be", UserWarning)
     try:
         asked = x509.load_pem_x509_csr(base64.b64decode(request, validate=True))
         # The signature proves that the requestor has the private key.

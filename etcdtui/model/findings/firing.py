@@ -13,6 +13,7 @@ from etcdtui.text import age, clean, listed
 # By the names that Prometheus gives; up to OpenShift 4.21 one alert covers reads and writes.
 _KNOWN: dict[str, tuple[Alert, ...]] = {alert.value: (alert,) for alert in Alert}
 _KNOWN["etcdGRPCRequestsSlow"] = (Alert.READS_SLOW, Alert.WRITES_SLOW)
+_KNOWN["etcdBackendQuotaLowSpace"] = (Alert.QUOTA,)  # up to OpenShift 4.9
 
 
 def explain_alerts(view: ClusterView, own: Sequence[Finding]) -> Iterator[Finding]:

@@ -102,7 +102,7 @@ def test_help_prints_a_page_as_it_stands(shown: object, capsys: pytest.CaptureFi
     assert capsys.readouterr().out == shown.text  # type: ignore[attr-defined]
 
 
-@pytest.mark.parametrize("name", [*Alert, "etcdGRPCRequestsSlow"])
+@pytest.mark.parametrize("name", [*Alert, "etcdGRPCRequestsSlow", "etcdBackendQuotaLowSpace"])
 def test_help_leads_from_an_alert_to_its_page(name: str) -> None:
     assert {page(word).topic for word in (name, name.upper(), name.removeprefix("etcd"))} == {"alerts"}
 

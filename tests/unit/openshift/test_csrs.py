@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import ipaddress
+import warnings
 from dataclasses import replace
 from typing import Any
 
@@ -64,6 +65,16 @@ def read(document: dict[str, Any]) -> csrs.CertificateRequest:
     found = csrs.parse(document)
     assert found is not None
     return found
+
+
+def test_long_node_name_is_read_without_a_warning(recwarn: pytest.WarningsRecorder) -> None:
+    node = "master-0." + "long-domain." * 5 + "example.com"
+    with warnings.catch_warnings(action="ignore"):
+        common_name = x509.NameAttribute(NameOID.COMMON_NAME, f"system:node:{node}", _validate=False)
+    builder = x509.CertificateSigningRequestBuilder().subject_name(x509.Name([common_name]))
+    pem = builder.sign(KEY, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
+    assert read(client(request=base64.b64encode(pem).decode())).node == node
+    assert not recwarn.list
 
 
 def test_the_first_certificate_of_a_new_node() -> None:

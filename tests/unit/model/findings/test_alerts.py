@@ -111,7 +111,10 @@ def test_firing_alert_is_evidence_of_its_finding(name: str, first: EndpointView)
     assert Code.ALERT_FIRING not in [one.code for one in findings]
 
 
-@pytest.mark.parametrize(("name", "topic"), [(Alert.FSYNC.value,) * 2, ("etcdOwn\x1b[31m", "alerts")])
+@pytest.mark.parametrize(
+    ("name", "topic"),
+    [(Alert.FSYNC.value,) * 2, ("etcdBackendQuotaLowSpace",) * 2, ("etcdOwn\x1b[31m", "alerts")],
+)
 def test_firing_alert_without_a_finding_is_a_warning_that_names_its_help(name: str, topic: str) -> None:
     (finding,) = (one for one in fire(name) if one.code is Code.ALERT_FIRING)
     assert finding.severity is Severity.WARNING and "\x1b" not in finding.sentence
