@@ -54,6 +54,7 @@ class Refusal(StrEnum):
     CLUSTER_RUNS = "cluster-runs"
     STATE_CHANGED = "state-changed"
     MEMBER_ALIVE = "member-alive"
+    OPERATOR_LAGGING = "operator-lagging"
     NO_ACCESS = "no-access"
     DATA_MISSING = "data-missing"
     NAMESPACE_TERMINATING = "namespace-terminating"

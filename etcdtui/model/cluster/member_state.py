@@ -106,10 +106,12 @@ def member_rows(view: ClusterView) -> tuple[MemberHealth, ...]:
 
 def _dated(view: ClusterView, rows: list[MemberHealth]) -> list[MemberHealth]:
     """Set the start of a failure from before the first reading, which the etcd operator
-    knows. Only for a single failed member."""
+    knows. Only for a single failed member, and not if the operator noticed it later than we did."""
     degraded = view.api.value.condition("EtcdMembersDegraded") if view.api.value else None
     failed = [row for row in rows if not row.votes and not row.member.learner]
     if degraded is None or degraded.status != "True" or not degraded.changed or len(failed) != 1:
+        return rows
+    if failed[0].since is not None and failed[0].since <= degraded.changed:
         return rows
     known = replace(failed[0], since=degraded.changed, found_so=False)
     return [known if row is failed[0] and row.found_so else row for row in rows]

@@ -17,9 +17,12 @@ from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import FRESH, FRESH_API, ClusterView
 from etcdtui.model.members import Member
 from etcdtui.model.problems import Fault
+from etcdtui.refusals import Refusal
 from etcdtui.text import listed
 
 ENOUGH = 2  # sources
+MAX_OPERATOR_LAG_SECONDS = 180.0  # it caches the members' health for a minute, and was seen to need 100 s
+OPERATOR_LAGS = "the etcd operator has not noticed the failure. Try again within about two minutes."
 _ALIVE = frozenset(
     {
         MemberState.HEALTHY,
@@ -38,11 +41,18 @@ _NOT_ABOUT_IT = frozenset(
 @dataclass(frozen=True, slots=True)
 class Sign:
     """The evidence of one source. ``dead`` False: the member is alive, or
-    another machine has taken its place."""
+    another machine has taken its place. ``may_lag``: the failure is too recent for this source to know it."""
 
     source: str
     dead: bool
     sentence: str
+    may_lag: bool = False
+
+
+def is_only_lagging(signs: Sequence[Sign]) -> bool:
+    """Whether the member is seen down, and only a source that may not know it yet contradicts."""
+    against = [sign for sign in signs if not sign.dead]
+    return 0 < len(against) < len(signs) and all(sign.may_lag for sign in against)
 
 
 def weigh(name: str, signs: Sequence[Sign]) -> CheckResult:
@@ -50,6 +60,8 @@ def weigh(name: str, signs: Sequence[Sign]) -> CheckResult:
     dead = [sign for sign in signs if sign.dead]
     alive = [sign for sign in signs if not sign.dead]
     evidence = "; ".join(sign.sentence for sign in dead)
+    if is_only_lagging(signs):
+        return CheckResult(False, f"Cannot remove {name} yet: {OPERATOR_LAGS}", code=Refusal.OPERATOR_LAGGING)
     if alive:
         against = "; ".join(sign.sentence for sign in alive)
         if not dead:
@@ -153,7 +165,9 @@ def _by_operator(view: ClusterView, facts: ApiFacts, target: Member) -> list[Sig
     if _named(facts.word.message, target):
         return [Sign("the etcd operator", True, f"the etcd operator says “{facts.word.message}”")]
     told = f"the etcd operator says “{facts.word.message}” and does not name it"
-    return [Sign("the etcd operator", False, told)]
+    row = judge(view).member(target.id)
+    is_recent = row is not None and row.since is not None and view.now - row.since < MAX_OPERATOR_LAG_SECONDS
+    return [Sign("the etcd operator", False, told, may_lag=is_recent)]
 
 
 def _named(message: str, target: Member) -> bool:

@@ -16,7 +16,7 @@ from etcdtui.model.diagnosis.causes import Advice
 from etcdtui.model.diagnosis.report import Examination, examine
 from etcdtui.model.members import Member
 from etcdtui.procedures.engine.procedure import ManualCommand
-from etcdtui.procedures.replace.death_evidence import Sign, in_one, signs_of
+from etcdtui.procedures.replace.death_evidence import OPERATOR_LAGS, Sign, in_one, is_only_lagging, signs_of
 from etcdtui.procedures.replace.decision import Case
 from etcdtui.procedures.replace.judgement import Judgement, Standing
 from etcdtui.procedures.replace.survey import bare_metal, case_of
@@ -55,10 +55,18 @@ def judge_removal(
         return Judgement(
             Standing.NEEDLESS,
             f"{row.member.label} is healthy: nothing to replace.",
+            hint="For a new host, see “Replacing a healthy etcd member” in OpenShift's documentation.",
             code=Refusal.NOTHING_TO_DO,
         )
     signs = signs_of(view, row.member)
     alive = next((sign.sentence for sign in signs if not sign.dead), "")
+    if is_only_lagging(signs):
+        return Judgement(
+            Standing.REFUSED,
+            f"Cannot remove {row.member.label} yet: {OPERATOR_LAGS}",
+            hint=f"So far {alive}.",
+            code=Refusal.OPERATOR_LAGGING,
+        )
     if alive:
         told = f"Cannot remove {row.member.label}: {alive}."
         return Judgement(Standing.REFUSED, told, hint=_first(row, signs), code=Refusal.MEMBER_ALIVE)

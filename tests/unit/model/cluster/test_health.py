@@ -391,3 +391,11 @@ def test_since_when_a_member_was_down_before_the_first_look() -> None:
     degraded = Condition("EtcdMembersDegraded", "True", "UnhealthyMembers", "", NOW - 900)
     told = judge(replace(view, api=api(conditions=(degraded,)))).members[2]
     assert not told.found_so and told.lasted(NOW) == "15 min"
+
+
+def test_downtime_is_not_shortened_by_the_operators_late_report() -> None:
+    never = replace(gone(3), status=replace(gone(3).status, value=None, at=None))
+    view = with_endpoints(endpoint(1), endpoint(2), never)
+    degraded = Condition("EtcdMembersDegraded", "True", "UnhealthyMembers", "", NOW - 3)
+    row = judge(replace(view, api=api(conditions=(degraded,)))).members[2]
+    assert (row.since, row.found_so) == (NOW - 14, True)

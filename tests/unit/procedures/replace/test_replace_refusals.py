@@ -92,16 +92,44 @@ def test_two_are_never_begun_together() -> None:
         world.plan(0xA4, marked=[DEAD, 0xA4])
 
 
-def test_not_while_the_operator_counts_it_as_available() -> None:
+def make_unreported_failure(seconds: float, *, ready: bool = False) -> Situation:
+    """masternode3 has been down for ``seconds``, and the operator still counts it as available."""
     word = OperatorWord(3, 3, "3 members are available", NOW - 9000)
-    nodes = tuple(NodeFacts(n, "", n != "masternode3") for n in NAMES)
-    world = Situation(one_down(api=api(nodes=nodes, pods=(), word=word)))
+    nodes = tuple(NodeFacts(n, "", ready or n != "masternode3") for n in NAMES)
+    failed = replace(gone(3), status=replace(gone(3).status, at=NOW - seconds, since=NOW - seconds))
+    return Situation(one_down(api=api(nodes=nodes, word=word), endpoints=(endpoint(1), endpoint(2), failed)))
+
+
+def test_not_while_the_operator_counts_it_as_available() -> None:
     with pytest.raises(NotAllowed) as refusal:
-        world.plan()
+        make_unreported_failure(600).plan()
     told = str(refusal.value)
+    assert refusal.value.code is Refusal.MEMBER_ALIVE
     assert "Cannot remove masternode3: the etcd operator says" in told
     assert "The sources disagree: its etcd is down" in told
     assert told.count("the etcd operator says") == 1, "said once"
+
+
+@pytest.mark.parametrize(
+    ("seconds", "ready", "code"),
+    [(87, False, "operator-lagging"), (600, False, "member-alive"), (87, True, "member-alive")],
+    ids=["recent failure", "old failure", "its pod is ready"],
+)
+def test_waiting_is_advised_only_while_the_operator_alone_may_lag(
+    seconds: float, ready: bool, code: str
+) -> None:
+    cluster = make_unreported_failure(seconds, ready=ready)
+    with pytest.raises(NotAllowed) as refusal:
+        cluster.plan()
+    assert refusal.value.code == code
+    results = [check(cluster) for check in Situation().plan().step("remove").prechecks]
+    assert [result.code for result in results if not result.allowed] == [code]
+
+
+def test_refusal_for_a_healthy_member_names_the_documented_way() -> None:
+    with pytest.raises(NotAllowed) as refusal:
+        Situation(healthy()).plan()
+    assert "Replacing a healthy etcd member" in refusal.value.hint
 
 
 def test_not_while_only_the_certificate_is_bad() -> None:
