@@ -9,6 +9,7 @@ from typing import Any
 
 from etcdtui.errors import NotFound, Unreachable
 from etcdtui.etcd.commands import ClientAccess
+from etcdtui.lab.metadata import condition, written
 from etcdtui.model.cluster.platform import (
     OPERATORS,
     Condition,
@@ -24,7 +25,8 @@ from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from etcdtui.openshift.api_objects import ETCD, NODES, VERSION
 from etcdtui.openshift.machines import MACHINE_SETS, MACHINES
-from etcdtui.openshift.operators import SECRETS
+from etcdtui.openshift.operator_activity import LEASE
+from etcdtui.openshift.operators import SECRETS, secret_names
 from etcdtui.openshift.quorum_guard import GUARD
 from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
@@ -212,7 +214,7 @@ class Situation(FakeWorld):
         self.ran: list[tuple[str, ...]] = []
         self.lying = {"manifest", "data", "running"}
         self.seen = Probe(tries=(tried("masternode1"), tried("masternode2")), took=0.1)
-        self.examined = 0
+        self.examined = self.renewals = 0
         self.refuses: dict[str, str] = {}  # error messages of etcd by a word of the command
         self.api_.on_write = self._operate
         self.locked: dict[str, str] = {}  # run by host
@@ -228,6 +230,18 @@ class Situation(FakeWorld):
         return "masternode1", ClientAccess("/ca", "/crt", "/key")
 
     def objects(self) -> Any:
+        """With an operator that works, and has finished its rollout to the nodes of the view."""
+        facts = self.shown.api.value
+        if ETCD in self.api_.objects and facts is not None:
+            self.renewals += 1
+            self.api_.objects[LEASE] = {"spec": {"renewTime": written(NOW + self.renewals)}}
+            self.api_.objects[ETCD]["status"] = {
+                "latestAvailableRevision": 7,
+                "nodeStatuses": [{"nodeName": node.name, "currentRevision": 7} for node in facts.nodes],
+                "conditions": [
+                    condition("NodeInstallerProgressing", False, "AllNodesAtLatestRevision", "", "")
+                ],
+            }
         return self.api_
 
     def examine(self, member_id: int, hear: Callable[[Probe], None]) -> Probe:
@@ -319,6 +333,8 @@ class Situation(FakeWorld):
             status=Reading(replace(endpoint(1).status.value, member_id=NEW), NOW - 0.5),  # type: ignore[type-var]
         )
         names = [m.name for m in (*rest, made)]
+        for secret in secret_names(name):
+            self.api_.objects.setdefault(f"{SECRETS}/{secret}", {"metadata": {"name": secret, "uid": "new"}})
         facts = api(
             nodes=tuple(NodeFacts(n, "192.168.50.1", True) for n in names),
             pods=tuple(PodFacts(f"etcd-{n}", n, 4, 4, "Running") for n in names),

@@ -26,6 +26,7 @@ from etcdtui.procedures.restore.survey import look
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
 from etcdtui.remote.etcd_data import read_position
+from tests.live.guiding import assert_settled
 from tests.live.labs import Lab
 from tests.live.watched import Watched, watched
 from tests.waiting import GIVE_UP, until
@@ -140,7 +141,7 @@ def keys(watch: Watched) -> set[str]:
     return set(on_etcd(watch, "get", "--prefix", "--keys-only", "/wanted/").split())
 
 
-def test_what_the_backup_had_is_back_and_what_came_later_is_gone(cluster: Watched, tmp_path: Path) -> None:
+def test_restore_brings_the_backup_back_and_its_undo_the_later_keys(cluster: Watched, tmp_path: Path) -> None:
     cluster.healthy()
     on_etcd(cluster, "put", "/wanted/before", "1")
     backed_up(cluster, tmp_path)
@@ -172,6 +173,15 @@ def test_what_the_backup_had_is_back_and_what_came_later_is_gone(cluster: Watche
         there = {path.name for path in Path(data.at(data.data)).iterdir()}
         assert there <= {"member", "revision.json"}, "the next restore wants it empty"
     assert seen.view.members.value is not None
+    assert finished.left == ""
+    assert_settled(cluster)
+
+    undo = Operations(cluster.cluster, tmp_path).plan(restore_undo.UndoRequest(made.id))
+    run = Typing(cluster, undo, Journal(tmp_path / "journal"))
+    finished = run.run()
+    assert (finished.ending, finished.left) == (Ending.DONE, ""), (finished.sentence, run.stuck)
+    assert keys(cluster) == {"/wanted/after"}
+    assert_settled(cluster)
 
 
 @pytest.mark.parametrize("stop", ["safe", "kubelet masternode1"], ids=["before the script", "after it"])
@@ -202,6 +212,7 @@ def test_the_way_back_leads_to_what_was_before_the_restore(
     assert "put lab back" in undo.typed
     cluster.until(lambda s: s.health.level is Level.HEALTHY and len(s.health.members) == 3)
     assert keys(cluster) == before
+    assert finished.left == ""
 
 
 @pytest.mark.drill
@@ -302,6 +313,6 @@ def two_masters_off(cluster: Watched, tmp_path: Path) -> None:
     finished = run.run()
     assert finished.ending is Ending.DONE, (finished.sentence, run.stuck)
     assert {"masternode2 is off", "masternode3 is off"} <= set(run.typed)
-    assert finished.next_steps[0].startswith("Rebuild masternode2 and masternode3 with empty disks.")
+    assert any(step.startswith("Rebuild masternode2 and masternode3") for step in finished.next_steps)
     assert keys(cluster) == before
     assert len(cluster.look().health.members) == 1

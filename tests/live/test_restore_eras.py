@@ -12,9 +12,9 @@ from etcdtui.model.cluster.health import Level
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
-from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, StepState
+from tests.live.guiding import assert_settled
 from tests.live.labs import Lab
 from tests.live.reflector import Reflector, fresh
 from tests.live.test_restore import Typing, backed_up, keys, on_etcd, planned
@@ -38,11 +38,6 @@ CASES = [
     "newest-newer",
 ]
 LATE = "shop-production/late-order-039"  # what more-keys writes last
-
-
-@pytest.fixture(autouse=True)
-def soon_stable(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(etcd_only, "STABLE", 5.0)
 
 
 @pytest.mark.parametrize("case", CASES)
@@ -121,6 +116,7 @@ def there_and_back(watch: Watched, state: Path, watching: Reflector) -> Typing:
     assert made.decided.phrase in run.typed
     watch.until(lambda s: s.health.level is Level.HEALTHY and len(s.health.members) == 3)
     assert keys(watch) == before
+    assert finished.left == ""
     return run
 
 
@@ -153,6 +149,7 @@ def survivor_goes_on(watch: Watched, state: Path) -> None:
     run = Typing(watch, made, Journal(state / "journal"))
     finished = run.run()
     assert finished.ending is Ending.DONE, (finished.sentence, run.stuck, run.events[-3:])
-    assert decided.phrase in run.typed
+    assert decided.phrase in run.typed and finished.left == ""
+    assert_settled(watch)
     watch.until(lambda s: s.health.level is Level.HEALTHY and len(s.health.members) == 3)
     assert keys(watch) == before

@@ -10,6 +10,7 @@ import shlex
 from typing import TextIO
 
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged
+from etcdtui.procedures.engine.gate_commands import list_confirmed_steps
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import StepState
@@ -61,7 +62,7 @@ class RunLines:
     def _show_step(self, step: Step, event: StepChanged) -> None:
         self._last = event
         state, title = event.state, clean(step.title)
-        word = _WORDS.get(state, state.value)
+        word = "skipped" if event.found_done else _WORDS.get(state, state.value)
         if state is StepState.TO_COME:
             return
         if state is StepState.VERIFYING or (
@@ -87,7 +88,8 @@ class RunLines:
         if event.gate is not None:
             for label, words in event.gate.facts:
                 self._say("", f"{label}: {words}")
-            commands.append((step.host, shlex.join(step.argv) or event.gate.command))
+            confirmed = list_confirmed_steps(self._procedure, step)
+            commands += [(one.host, shlex.join(one.argv) or event.gate.command) for one in confirmed]
         for host, command in commands:
             for line in clean_lines(f"{host or 'here'}: {command}", 20_000) if command else ():
                 self._ticker.stay(_label("", line), whole=True)

@@ -337,7 +337,7 @@ def silent(e: Evidence) -> Diagnosis | None:
         what = f"etcd on {e.name} is not running"
         step, command = (
             "Check kubelet and container on its host",
-            "systemctl status kubelet; sudo crictl ps -a",
+            "systemctl status kubelet; sudo crictl ps -a --label io.kubernetes.pod.namespace=openshift-etcd",
         )
         return Diagnosis(Cause.PROCESS_ENDED, what, because, Sure.LIKELY, step, command, by_silence=unseen)
     if e.running and e.unreached:

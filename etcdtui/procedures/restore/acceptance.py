@@ -79,12 +79,14 @@ def to_accept(
             )
         )
     elif backup.dirty:
+        cause = "during a rollout, or put together from single files"
+        if backup.pre_restore:
+            cause = "by force before a restore"
         said.append(
             Acceptance(
                 "dirty",
                 "Accept a forced backup",
-                f"The {name} was taken during a rollout, or put together from single files: its static pods "
-                "and its data may not match.",
+                f"The {name} was taken {cause}: its static pods and its data may not match.",
                 f"accept {backup.stamp}",
             )
         )
@@ -103,7 +105,7 @@ def to_accept(
         beside = gap(backup, living, foreign=foreign_to(view, backup), now=view.now)
         if beside.behind:
             count = beside.revisions
-            lost = in_revisions(count) if count else f"{beside.loss[:1].upper()}{beside.loss[1:]}"
+            lost = in_revisions(count) if count else "Later writes"
             loss = f"{lost} on {living.name} are lost: the {name} lacks them."
             if count is None and beside.seconds is None:
                 loss = f"Writes on {living.name} may be lost: the {name} cannot be compared with its data."

@@ -23,7 +23,7 @@ from etcdtui.procedures.backup.inspect import openshift_of
 from etcdtui.procedures.restore.decision import ChosenBackup
 from etcdtui.procedures.restore.survey import Survey, node_of
 from etcdtui.refusals import Refusal
-from etcdtui.text import age, grouped, listed, size
+from etcdtui.text import grouped, listed, size
 
 WAL = 128 << 20  # bytes that a restored member writes in addition to its database
 ANSWER = 20.0  # seconds for a host to answer
@@ -345,16 +345,12 @@ def checks(first: Candidate, newest: Survivor | None, near: frozenset[str]) -> t
     return tuple(found)
 
 
-def what_is_lost(backup: Backup, looked: Survey, now: float) -> tuple[str, int]:
+def what_is_lost(backup: Backup, looked: Survey) -> tuple[str, int]:
     """What the restore would lose, and the highest revision ever seen. Revisions that only an unavailable
     member had are counted separately from those in the newest data."""
     view = looked.view
     when = time.strftime("%Y-%m-%d %H:%M", time.localtime(backup.taken or 0.0))
-    since = (
-        f"everything written since {when} ({age(now - backup.taken)} ago)"
-        if backup.taken
-        else "what came later"
-    )
+    since = f"everything written since {when}" if backup.taken else "what came later"
     newest = best(looked.survivors)
     statuses = [e.status.value.revision for e in view.endpoints if e.status.value]
     has = newest.position.revision if newest and newest.position else 0

@@ -79,7 +79,7 @@ def plan(
     choose.chosen(view, chosen_backup, "")
     first, reasons = choose.recovery_host(looked, chosen_backup, host)
     taken = choose.as_read(view, chosen_backup, choose.chosen(view, chosen_backup, first.host.name))
-    lost, seen = choose.what_is_lost(chosen_backup, looked, view.now)
+    lost, seen = choose.what_is_lost(chosen_backup, looked)
     version = view.openshift.version or taken.version
     refuse_unnamed(looked)
     refuse_unlisted(looked, first.host)

@@ -185,7 +185,7 @@ def build(procedure_id: str, cluster: str, decided: UndoDecision) -> Procedure:
     steps = undo_steps(before, undo)
     return reporting(
         Procedure(
-            *(KIND, procedure_id, before.cluster, f"Undo {before.what}", decided, steps, reasons),
+            *(KIND, procedure_id, cluster, f"Undo {before.what}", decided, steps, reasons),
             summary=summary,
         )
     )

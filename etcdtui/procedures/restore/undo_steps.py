@@ -19,8 +19,9 @@ from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.model.members import Member
 from etcdtui.model.write_keys import WriteKey
+from etcdtui.openshift.containers import ETCD_POD_FILTER
 from etcdtui.procedures.engine.deferred import precheck
-from etcdtui.procedures.engine.procedure import Gate, Goal, Step, StepContext
+from etcdtui.procedures.engine.procedure import Gate, Goal, Step, StepContext, keep_ages_current
 from etcdtui.procedures.engine.unfinished_jobs import UnfinishedJob, none_runs
 from etcdtui.procedures.operator.goals import check_settled, report_open_items
 from etcdtui.procedures.operator.wait import OperatorWait
@@ -110,7 +111,7 @@ def _begin(before: RestoreTargets, undo: Undo, places: Places) -> Step:
     )
     return replace(
         step,
-        ask=lambda world: _gate(before, undo, world.now()),
+        ask=lambda world: keep_ages_current(lambda: _gate(before, undo, world.now())),
         prechecks=(
             none_runs(undo.open),
             lambda world: replace(no_second_cluster(before, undo, world.view()), code=Refusal.CLUSTER_RUNS),
@@ -315,7 +316,7 @@ def quorum_step(before: RestoreTargets, bare: tuple[str, ...] = (), *, ran: bool
             BACK_WITHIN,
             usual_seconds=360.0,
             alternatives="Keep waiting, or find the etcd that does not start: "
-            "sudo crictl ps -a on each host.",
+            f"sudo crictl ps -a {ETCD_POD_FILTER} on each host.",
         ),
         estimate=360.0 if has_operator else 60.0,
     )

@@ -29,6 +29,10 @@ def read(header, folder):
     return Journal(folder).read(header["id"])
 
 
+def list_planned_steps(run):
+    return [step for step in registry.resume(run).steps if not step.added_on_resume]
+
+
 def assert_unreadable(run):
     with pytest.raises(NotAllowed) as refusal:
         registry.resume(run)
@@ -48,7 +52,7 @@ def test_released_records_cover_every_released_kind():
 def test_released_run_resumes_as_planned(header, tmp_path):
     run = read(header, tmp_path)
     assert (run.kind, run.title, run.schema, run.resumable) == (header["procedure"], header["title"], 1, True)
-    steps = registry.resume(run).steps
+    steps = list_planned_steps(run)
     assert [(step.key, step.host) for step in steps] == [(s["key"], s["host"]) for s in header["steps"]]
 
 
@@ -65,7 +69,7 @@ def test_run_resumes_after_its_scripts_have_changed(header, tmp_path):
         return [f"# older\n{word}" if "\n" in word else word for word in argv]
 
     steps = [step | {"argv": comment(step["argv"])} for step in header["steps"]]
-    assert len(registry.resume(read(header | {"steps": steps}, tmp_path)).steps) == len(steps)
+    assert len(list_planned_steps(read(header | {"steps": steps}, tmp_path))) == len(steps)
 
 
 @pytest.mark.parametrize("junk", ["", "7", "null", "[]", "{}", '{"decided": 1}'])
@@ -99,6 +103,19 @@ def test_step_added_later_is_left_out_of_an_older_run(restore):
     later = {step.key for step in registry.rebuild(restore).steps if step.added_later}
     older = replace(restore, steps=tuple(step for step in restore.steps if step.key not in later))
     assert later and later.isdisjoint(step.key for step in registry.resume(older).steps)
+
+
+def test_released_quorum_restore_gets_the_steps_for_the_guard_around_its_redeployment(tmp_path):
+    header = next(h for h in HEADERS if h["procedure"] == "quorum-restore" and len(h["steps"]) == 24)
+    keys = [step.key for step in registry.resume(read(header, tmp_path)).steps]
+    assert "guard off" not in {step["key"] for step in header["steps"]}
+    assert keys[keys.index("guard off") :][:5] == [
+        "guard off",
+        "redeploy etcd",
+        "members",
+        "guard on",
+        "stable",
+    ]
 
 
 def test_recorded_etcdctl_command_resumes_without_the_script_that_finds_other_pods():

@@ -50,7 +50,10 @@ from etcdtui.text import clean, counted, listed
 
 WHOLE_WITHIN = 900.0  # seconds
 PREFIX = "/etcdtui/restored/"
-CONTROL_PLANE = "kube-(apiserver|controller-manager|scheduler)$"  # names of containers
+STOP_CONTROL_PLANE = (
+    "for c in kube-apiserver kube-controller-manager kube-scheduler; do sudo crictl stop $(sudo crictl ps -q "
+    "--label io.kubernetes.pod.namespace=openshift-$c --label io.kubernetes.container.name=$c); done"
+)
 
 
 def end_steps(decided: RestoreTargets, *, last: bool = False) -> tuple[Step, ...]:
@@ -114,7 +117,7 @@ def _check_whole(decision: RestoreTargets) -> Check:
     """A restore of etcd alone has a step of its own for the operator. With a host off, none can settle."""
     if decision.etcd_only or decision.off or not decision.api:
         return _last_looks(decision)
-    wait = OperatorWait(check_settled, steady=True)
+    wait = OperatorWait(check_settled, members=_check_members(decision), steady=True)
 
     def check(context: StepContext) -> CheckResult:
         settled = wait(context)
@@ -124,13 +127,21 @@ def _check_whole(decision: RestoreTargets) -> Check:
 
 
 @deferred
-def _last_looks(world: StepContext, decided: RestoreTargets) -> CheckResult:
-    view = world.view()
-    health = judge(view)
-    lost = expected_of(decided) - {row.member.name for row in health.members if row.well}
+def _check_members(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    health = judge(context.view())
+    lost = expected_of(decision) - {row.member.name for row in health.members if row.well}
     # Fewer voters than nodes is accepted: hosts that are off join later, and the report mentions them.
     if not health.all_well or lost:
         return CheckResult(False, f"The cluster is not healthy yet: {health.sentence}")
+    return CheckResult(True, health.sentence)
+
+
+@deferred
+def _last_looks(world: StepContext, decided: RestoreTargets) -> CheckResult:
+    if not (members := _check_members(decided)(world)).allowed:
+        return members
+    view = world.view()
+    health = judge(view)
     asking = _Asking(world, decided)
     host, access = asking.etcdctl()
     done = world.runner(host).run(alarm_list_json(access, (decided.recovery.client_url,)), timeout=ASK)
@@ -212,8 +223,7 @@ def to_restart(decided: RestoreTargets, world: StepContext) -> dict[str, str]:
     """Clients of etcd and the API that this run has not restarted, with instructions."""
     left: dict[str, str] = {}
     if decided.etcd_only:  # these pods have run on
-        stop = f"sudo crictl stop $(sudo crictl ps -q --name '{CONTROL_PLANE}')"
-        left["control plane pods"] = f"on one control plane node after another: {stop}"
+        left["control plane pods"] = f"on one control plane node after another: {STOP_CONTROL_PLANE}"
     left |= {
         "operators": "delete their pods in each openshift-*-operator namespace, one after another",
         "routers": "delete their pods in openshift-ingress",

@@ -46,7 +46,7 @@ from etcdtui.procedures.restore.steps.script_changes import (
     warn_of_stop,
 )
 from etcdtui.procedures.restore.steps.stale_watches import describe_loss, lost_by_now
-from etcdtui.procedures.restore.steps.stop_hosts import may_stop, stop_pod
+from etcdtui.procedures.restore.steps.stop_hosts import list_stop_checks, stop_pod
 from etcdtui.procedures.states import GateKind
 from etcdtui.refusals import Refusal
 from etcdtui.remote.download import Source, fetch, host_digest
@@ -109,7 +109,7 @@ def safe_steps(decided: RestoreTargets) -> tuple[Step, ...]:
         decided.file_left_in_data_dir,
     )
     return (
-        stop_pod(decided, recovery, "etcd", may_stop(decided, recovery)),
+        stop_pod(decided, recovery, "etcd", *list_stop_checks(decided, recovery)),
         Step(
             key="safe",
             title=f"Copy the data of {host}",
@@ -202,7 +202,7 @@ def _gate(decided: RestoreDecision, lost: str, now: float | None = None) -> Gate
 def _local(decided: RestoreDecision, world: StepContext) -> Path:
     """The folder of its files on this machine, now or after the download."""
     backup = decided.backup
-    return world.backup_locations.folder / backup.home if backup.host else Path(backup.directory)
+    return world.backup_locations.locate(backup.home) if backup.host else Path(backup.directory)
 
 
 @deferred_work

@@ -725,7 +725,7 @@ def test_a_defect_in_one_rule_hides_no_other_finding(monkeypatch: pytest.MonkeyP
             "csrs",
             "Review and approve them: oc adm certificate approve NAME",
         ),
-        (healthy(api=api(guard_off=True)), "guard", "Turn it on: oc edit etcd cluster"),
+        (healthy(api=api(guard_off=True)), "guard", "Turn the quorum guard on: oc edit etcd cluster"),
     ],
 )
 def test_in_read_only_mode_the_next_step_is_one_that_is_left(view: ClusterView, key: str, step: str) -> None:

@@ -4,23 +4,24 @@ from __future__ import annotations
 
 import json
 from dataclasses import replace
-from typing import Any, cast
+from typing import cast
 
 import pytest
 
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.openshift.operators import OPERATORS
-from etcdtui.procedures.engine.procedure import LocalWork, Reporter, StepContext
+from etcdtui.openshift.api_objects import ETCD
+from etcdtui.openshift.operators import redeployment_reason
+from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps import bring_up_api as restore_back
 from etcdtui.procedures.restore.steps import check_etcd as restore_etcd
 from etcdtui.procedures.restore.steps import final_checks as restore_end
 from etcdtui.procedures.restore.steps import rollout as restore_rollout
 from tests.procedures import FakeRunner, FakeWorld
-from tests.unit.procedures.restore.test_restore_plan import looked, lost, placed, plan, survivors
-from tests.unit.procedures.restore.test_restore_steps import Quiet
-from tests.views import NOW, endpoint, gone, healthy
+from tests.support.operated_cluster import OperatedCluster
+from tests.unit.procedures.restore.test_restore_plan import looked, placed, plan, survivors
+from tests.views import NAMES, NOW, endpoint, gone, healthy
 
 
 def decided() -> RestoreDecision:
@@ -147,76 +148,31 @@ def test_by_how_much_another_script_raises_it_is_not_known_so_nothing_is_called_
 # -- rollouts
 
 
-class Operator:
-    """An operator's resource; ``installs`` revisions are gone through, one at each look."""
-
-    def __init__(self, latest: int, nodes: tuple[str, ...]) -> None:
-        self.reason, self.latest, self.nodes = "", latest, dict.fromkeys(nodes, latest)
-        self.patched: list[str] = []
-
-    def patch(self, path: str, body: dict[str, Any]) -> dict[str, Any]:
-        self.reason = body["spec"]["forceRedeploymentReason"]
-        self.patched.append(self.reason)
-        return {}
-
-    def get(self, path: str) -> dict[str, Any]:
-        assert path == OPERATORS["etcd"]
-        if self.reason and self.latest == 7:
-            self.latest = 8
-        elif behind := [name for name, at in self.nodes.items() if at != self.latest]:
-            self.nodes[behind[0]] = self.latest
-        statuses = [{"nodeName": n, "currentRevision": at} for n, at in self.nodes.items()]
-        return {
-            "spec": {"forceRedeploymentReason": self.reason},
-            "status": {"latestAvailableRevision": self.latest, "nodeStatuses": statuses},
-        }
+def redeploy(decision: RestoreDecision, cluster: OperatedCluster) -> CheckResult:
+    step = next(s for s in restore_rollout.rollout_steps(decision) if s.key == "redeploy etcd")
+    return cluster.run_step(step)[0]
 
 
-def redeploy(told: RestoreDecision, operator: Operator, monkeypatch: pytest.MonkeyPatch) -> CheckResult:
-    monkeypatch.setattr(restore_rollout, "PAUSE", 0.0)
-    world = FakeWorld(lost())
-    world.objects = lambda: operator  # type: ignore[method-assign, assignment, return-value]
-    step = next(s for s in restore_rollout.rollout_steps(told) if s.key == "redeploy etcd")
-    assert isinstance(step.action, LocalWork)
-    return step.action.run(cast(StepContext, world), cast(Reporter, Quiet()))
+def test_a_rollout_is_done_when_every_node_has_a_newer_revision() -> None:
+    decision, cluster = decided(), OperatedCluster("4.16")
+    assert redeploy(decision, cluster).allowed
+    assert cluster.rollout.current == dict.fromkeys(NAMES, 8)
+    assert redeployment_reason(cluster.get(ETCD)) == f"recovery-{decision.stamp}-from-7"
 
 
-NODES = ("masternode1", "masternode2", "masternode3")
+def test_it_is_asked_for_once_also_after_an_interruption() -> None:
+    decision, cluster = decided(), OperatedCluster("4.16")
+    assert redeploy(decision, cluster).allowed and redeploy(decision, cluster).allowed
+    assert cluster.rollout.latest == 8 and cluster.stays_calm()
 
 
-def test_a_rollout_is_done_when_every_node_has_a_newer_revision(monkeypatch: pytest.MonkeyPatch) -> None:
-    told, operator = decided(), Operator(7, NODES)
-    assert redeploy(told, operator, monkeypatch).allowed
-    assert operator.nodes == dict.fromkeys(NODES, 8)
-    assert operator.patched == [f"recovery-{told.stamp}-from-7"]
-
-
-def test_it_is_asked_for_once_also_after_an_interruption(monkeypatch: pytest.MonkeyPatch) -> None:
-    told, operator = decided(), Operator(8, NODES)
-    operator.reason = f"recovery-{told.stamp}-from-7"
-    assert redeploy(told, operator, monkeypatch).allowed
-    assert operator.patched == []
-
-
-def test_nodes_that_are_off_are_not_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
-    told = decided()
-    told = replace(told, others=tuple(replace(m, reached=False) for m in told.others))
-    operator = Operator(8, (told.recovery.node,))
-    operator.reason = f"recovery-{told.stamp}-from-7"
-    operator.nodes["masternode9"] = 3
-    operator.get = _still(operator)  # type: ignore[method-assign]
-    assert redeploy(told, operator, monkeypatch).allowed
-
-
-def _still(operator: Operator) -> Any:
-    def get(path: str) -> dict[str, Any]:
-        statuses = [{"nodeName": n, "currentRevision": at} for n, at in operator.nodes.items()]
-        return {
-            "spec": {"forceRedeploymentReason": operator.reason},
-            "status": {"latestAvailableRevision": 8, "nodeStatuses": statuses},
-        }
-
-    return get
+def test_nodes_that_are_off_are_not_waited_for() -> None:
+    decision, cluster = decided(), OperatedCluster("4.16")
+    decision = replace(decision, others=tuple(replace(m, reached=False) for m in decision.others))
+    cluster.restore(dead=NAMES[1:])
+    cluster.turn_guard(off=True)
+    assert redeploy(decision, cluster).allowed
+    assert cluster.rollout.latest > 7 and cluster.events == []
 
 
 # -- the end
@@ -229,7 +185,7 @@ def test_what_is_left_for_people_is_named() -> None:
     assert "operators (delete their pods" in said and "routers" in said
     assert told.safety_copy in said and all(told.data_aside(m) in said for m in told.others)
     gone_ones = tuple(replace(m, reached=False) for m in told.others)
-    assert "off until rebuilt with empty disks" in " ".join(
+    assert "with empty disks, one at a time. Keep them off" in " ".join(
         restore_end.what_is_left(replace(told, others=gone_ones), world)
     )
 
