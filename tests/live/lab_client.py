@@ -84,10 +84,14 @@ class LabClient:
         return self.condition("EtcdMembersAvailable")["message"]
 
     def settled(self, revision: int) -> bool:
-        """Whether three nodes run this revision with three members."""
+        """Whether three nodes run this revision or a later one, which was made for their three members."""
+        latest = self.revision()
+        voters = self.get(f"/api/v1/namespaces/openshift-etcd/configmaps/etcd-endpoints-{latest}")["data"]
+        if latest < revision or set(voters) != {member["id"] for member in self.state()["members"]}:
+            return False
         installer = self.condition("NodeInstallerProgressing")
         done = (installer["reason"], installer["message"])
-        wanted = ("AllNodesAtLatestRevision", f"3 nodes are at revision {revision}")
+        wanted = ("AllNodesAtLatestRevision", f"3 nodes are at revision {latest}")
         return done == wanted and self.available() == "3 members are available"
 
     def nodes(self) -> list[str]:

@@ -124,7 +124,7 @@ def test_a_namespace_can_be_deleted_by_accident(recent: LabClient) -> None:
 
 
 def test_a_destroyed_host_comes_back_as_another_machine(lab: LabClient) -> None:
-    """A machine deleted, another made, its node approved, the guard off and on."""
+    """A machine deleted, another made, its node approved. The new Node lifts the quorum guard."""
     first, _, lost = lab.nodes()
     came, revision = f"masternode{int(lost[-1]) + 1}", lab.revision()
     digest = lab.etcdctl(first, "get --prefix /kubernetes.io/pods --print-value-only | cksum")
@@ -144,20 +144,13 @@ def test_a_destroyed_host_comes_back_as_another_machine(lab: LabClient) -> None:
     until(lambda: lab.ask("GET", f"{NODES}/{lost}")[0] == 404)
     for kind in KINDS:
         assert lab.ask("DELETE", f"{SECRETS}/etcd-{kind}-{lost}")[0] == 200
+    until(lambda: "quorum of 2 which is not" in lab.condition("RevisionControllerDegraded")["message"])
+    assert lab.revision() == revision, "the guard stops the revision for the two that are left"
     lab.approve("kube-apiserver-client-kubelet", came)
     until(lambda: lab.ready(came) == "False")
     lab.approve("kubelet-serving", came)
     until(lambda: lab.ready(came) == "True")
-
-    def refused() -> bool:
-        said = lab.condition("EtcdCertSignerControllerDegraded")["message"]
-        return "can't evaluate whether quorum is safe: etcd cluster has quorum of 2 which is not" in said
-
-    until(refused)
-    assert len(lab.state()["members"]) == 2, "nothing is added while the guard is on"
-    lab.guard(on=False)
     until(lambda: lab.settled(revision + 1))
-    lab.guard(on=True)
     assert lab.etcdctl(came, "get --prefix /kubernetes.io/pods --print-value-only | cksum") == digest
     assert all(lab.ask("GET", f"{SECRETS}/etcd-{kind}-{came}")[0] == 200 for kind in KINDS)
     assert f'name = "{came}"' in lab.lab.config.read_text()

@@ -8,6 +8,7 @@ import pytest
 from etcdtui.errors import Conflict, DatabaseFull, Forbidden, KubeletSilent, PodMissing, Unreachable
 from etcdtui.lab.paths import LOOPBACK, free_ports
 from etcdtui.openshift.api_objects import collect
+from etcdtui.openshift.operators import SECRETS, secret_path
 from etcdtui.remote.kubernetes.api import Api
 from etcdtui.remote.kubernetes.debug_pod import DebugPod
 from etcdtui.remote.kubernetes.exec import Container
@@ -57,6 +58,13 @@ def test_list_of_several_pages_is_complete(server, monkeypatch):
     monkeypatch.setattr("etcdtui.remote.kubernetes.api.PAGE", 2)
     names = [item["metadata"]["name"] for item in server.api.get_list("/api/v1/namespaces")]
     assert names == [item["metadata"]["name"] for item in server.kubectl.get("namespaces")["items"]]
+
+
+def test_secret_of_etcd_is_read_without_its_key(server):
+    secret = make_object("v1", "Secret", "etcd-peer-m0", stringData={"tls.key": "private"})
+    uid = server.api.create(SECRETS, secret)["metadata"]["uid"]
+    found = server.api.get(secret_path("etcd-peer-m0"))
+    assert found["metadata"]["uid"] == uid and found["metadata"]["creationTimestamp"] and "data" not in found
 
 
 def test_write_of_an_outdated_object_is_a_conflict(server):

@@ -125,8 +125,11 @@ def _next_member_by_api(
     if down := [node.name for node in without if not node.ready]:
         dead = text.listed(list(map(text.clean, down)))
         rebuild = f"Then rebuild {dead} with empty disks, and approve the CSRs ({approve})."
-        why = "The operator waits for a dead node, and a rebuilt host cannot use its old Node."
-        return f"Delete the dead node: {write_node_deletion(facts, down[0])}", (why, rebuild)
+        why = "The operator waits for a node that is down, and a rebuilt host cannot use its old Node."
+        return (
+            f"If {text.clean(down[0])} is gone for good, delete it: {write_node_deletion(facts, down[0])}",
+            (why, rebuild),
+        )
     if not facts.etcd_operator:
         return f"Add a member on {names}: etcdctl member add", (replaced,)
     if is_guard_blocking(facts, health) and health.quorum.voters < len(facts.nodes):

@@ -26,8 +26,8 @@ def report_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
             f"restore-pod-{node}",
             Severity.CRITICAL if endangers_others else Severity.WARNING,
             f"{item.state}.",
-            "The etcd operator replaces it in its next rollout. For that, dead nodes must be deleted, and "
-            "the quorum guard must be off until all members vote.",
+            "The etcd operator replaces it in its next rollout. For that, nodes that are gone must be "
+            "deleted, and the quorum guard must be off until all members vote.",
             item.step,
             node,
         )

@@ -113,8 +113,10 @@ class Engine:
 
     def _show(self, finished: Finished) -> Finished:
         log.info("%s: %s: %s", self._procedure.id, finished.word, finished.sentence)
-        with suppress(Exception):
+        try:
             self._emit(finished)
+        except Exception:
+            log.exception("the end cannot be shown")
         return finished
 
 

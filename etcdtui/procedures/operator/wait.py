@@ -143,7 +143,7 @@ def _advise(view: ClusterView) -> str:
         return f"For now {dead_target.state}. {dead_target.step}"
     health = judge(view)
     if health.nodes and is_guard_blocking(facts, health):
-        return f"The quorum guard blocks it. To turn the guard off: {GUARD_OFF_COMMAND}"
+        return f"The quorum guard blocks it. To turn that off: {GUARD_OFF_COMMAND}"
     return ""
 
 

@@ -72,8 +72,8 @@ def _warn_of_missing_members(view: ClusterView) -> str:
     if not health.nodes:
         return ""
     return (
-        f"Only {health.quorum.voters} of {health.nodes} members vote. With the guard on, the etcd operator "
-        "may not add the others: turn it on after they have joined."
+        f"Only {health.quorum.voters} of {health.nodes} members vote. With the quorum guard on, the etcd "
+        "operator may not add the others: turn it on after they have joined."
     )
 
 

@@ -20,6 +20,7 @@ from yaml import YAMLError
 
 from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed, Unanswered, UnexpectedOutput, Unreachable
 from etcdtui.openshift import oc_command as oc
+from etcdtui.openshift.operators import SECRETS
 from etcdtui.refusals import Refusal
 from etcdtui.remote.kubernetes import errors as words
 from etcdtui.remote.kubernetes import kubeconfig as kube
@@ -338,7 +339,9 @@ class Api:
         with self._lock:
             api = self._client
         body = bytearray()
-        headers = {"Accept": "application/json, */*"} | ({"Content-Type": media} if media else {})
+        headers = {"Accept": _choose_format(method, request.path)} | (
+            {"Content-Type": media} if media else {}
+        )
         try:
             prepared = api.param_serialize(
                 method,
@@ -387,3 +390,10 @@ def _sent(request: Request, send: Callable[[], Any]) -> Any:
         if request.writes or not isinstance(exc.args[-1], ConnectionError):
             raise
         return send()
+
+
+def _choose_format(method: str, path: str) -> str:
+    """Of a secret with etcd's keys only the metadata is fetched: the keys stay in the cluster."""
+    if method == "GET" and path.startswith(f"{SECRETS}/"):
+        return "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
+    return "application/json, */*"

@@ -283,7 +283,7 @@ def report_remaining(decision: RestoreTargets, view: ClusterView, *advice: str) 
 def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str]:
     """From a restore with hosts off to a settled cluster."""
     off = listed([master.host for master in decision.off])
-    them = "it" if len(decision.off) == 1 else "them"
+    them, in_turn = ("it", "") if len(decision.off) == 1 else ("them", ", one at a time")
     steps = [describe_restore_pod(node, kind).step for node, kind in find_restore_pods(view).items()]
     facts = view.api.value
     for master in decision.off:
@@ -291,7 +291,7 @@ def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str
             command = write_node_deletion(facts, master.node)
             steps.append(f"Delete {master.host}, or the operator waits for it: {command}")
     steps += [
-        f"Rebuild {off} with empty disks, one at a time. Keep {them} off until then.",
+        f"Rebuild {off} with empty disks{in_turn}. Keep {them} off until then.",
         f"Approve the certificate requests: {WriteKey.REQUESTS}, twice for each node",
     ]
     if decision.turns_guard_off:

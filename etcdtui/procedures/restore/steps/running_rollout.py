@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from etcdtui.errors import Unreachable
 from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import FRESH_API, ClusterView
@@ -46,7 +47,10 @@ def _list_hosts(decision: RestoreTargets) -> list[Master]:
 @deferred
 def _check_no_rollout(context: StepContext, decision: RestoreTargets) -> CheckResult:
     hosts = _list_hosts(decision)
-    pending = _describe_rollout(context.view(), hosts) or _describe_installers(context, decision, hosts)
+    try:
+        pending = _describe_rollout(context.view(), hosts) or _describe_installers(context, decision, hosts)
+    except Unreachable as error:  # waiting would not help; the checks before each stop refuse
+        return CheckResult(True, f"Installers are checked for again before each stop. {error.message}")
     return CheckResult(not pending, pending or "No installer of the etcd operator runs or is about to.")
 
 

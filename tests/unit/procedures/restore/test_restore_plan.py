@@ -374,7 +374,7 @@ def test_the_steps_come_in_an_order_in_which_nothing_is_lost() -> None:
     order = [k for k in keys(made) if not k.startswith("accept")]
     assert order[:5] == ["check", "prove", "deliver", "fresh", "without"]
     first = [f"{what} masternode1" for what in ("stop etcd", "stop kube-apiserver")]
-    assert order[5:8] == ["begin", *first]
+    assert order[5:9] == ["no rollout", "begin", *first]
     assert order.index("aside masternode1") > order.index("stop kube-scheduler masternode1")
     assert order.index("stop etcd masternode3") > order.index("aside masternode2")
     assert order[order.index("stop etcd masternode3") :][:4] == [
@@ -470,8 +470,8 @@ def test_a_cluster_that_has_the_name_of_its_host_is_told_from_it() -> None:
 def test_without_a_kubeconfig_the_rollouts_are_left_to_the_human_in_full() -> None:
     made = plan(looked(placed(), view=lost(api_configured=False)))
     assert "redeploy etcd" not in keys(made) and "guard off" not in keys(made)
-    why = step_of(made, "by hand").why
-    assert all(f"oc patch {name} cluster" in why for name in ("etcd", "kubeapiserver", "kubescheduler"))
+    commands = " ".join(manual.command for manual in step_of(made, "by hand").by_hand)
+    assert all(f"oc patch {name}/cluster" in commands for name in ("etcd", "kubeapiserver", "kubescheduler"))
 
 
 def test_it_is_made_again_from_its_record_step_by_step() -> None:

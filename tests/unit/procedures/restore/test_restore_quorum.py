@@ -73,9 +73,10 @@ def test_the_newest_data_goes_on_and_no_backup_is_needed() -> None:
     assert told.lost == "nothing: masternode2 has the newest data"
     assert made.kind == "quorum-restore" and made.locks
     assert [k for k in keys(made) if not k.startswith(("stop", "aside"))] == [
-        *("check", "begin", "safe", "restore", "etcd", "api"),
+        *("check", "no rollout", "begin", "safe", "restore", "etcd", "api"),
         *("asking", "approve client", "nodes", "approve serving"),
-        *("redeploy etcd", "members", "stable", "approve late", "whole", "write", "past", "watchers"),
+        *("guard off", "redeploy etcd", "members", "guard on", "stable"),
+        *("approve late", "whole", "write", "past", "watchers"),
     ]
     assert keys(made).index("aside masternode3") < keys(made).index("stop etcd masternode2")
     run = made.step("restore")

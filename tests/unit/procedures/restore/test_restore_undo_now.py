@@ -74,10 +74,10 @@ def test_a_job_that_lives_holds_the_way_back_whatever_an_earlier_attempt_came_to
         plan(run, node)
     made = plan(run)  # nobody could ask: then it is asked before anything is done
     place.world.runners = cast(Any, {"masternode1": node})
-    check = made.steps[0].prechecks[0]
+    check = made.step("begin").prechecks[0]
     assert not check(place.context).allowed
     again = rebuild_from_record(made)
-    assert not again.steps[0].prechecks[0](place.context).allowed
+    assert not again.step("begin").prechecks[0](place.context).allowed
     node.jobs[job] = "ended"
     assert check(place.context).allowed
 
@@ -86,7 +86,7 @@ def test_a_job_that_lives_holds_the_way_back_whatever_an_earlier_attempt_came_to
 def test_a_job_that_is_gone_is_no_obstacle(place: Place, became: str) -> None:
     made = plan(run_with(place, LOST), Node("masternode1", jobs={"one": became}))
     place.world.runners = cast(Any, {"masternode1": Node("masternode1", jobs={"one": became})})
-    assert made.steps[0].prechecks[0](place.context).allowed
+    assert made.step("begin").prechecks[0](place.context).allowed
 
 
 def test_a_host_that_does_not_answer_lets_it_be_planned_but_not_begun(place: Place) -> None:
@@ -95,7 +95,7 @@ def test_a_host_that_does_not_answer_lets_it_be_planned_but_not_begun(place: Pla
     made = plan(run_with(place, LOST), runner)
     place.world.runners = {"masternode1": runner}
     with pytest.raises(Unreachable):
-        made.steps[0].prechecks[0](place.context)
+        made.step("begin").prechecks[0](place.context)
 
 
 # -- members beside it
@@ -109,7 +109,7 @@ def test_a_member_that_the_restore_did_not_stop_would_go_on_beside_the_old_clust
         plan(run_with(place, ended), view=view)
     made = plan(run_with(place, ended))
     place.world.shown = view
-    verdict = made.steps[0].prechecks[1](place.context)
+    verdict = made.step("begin").prechecks[1](place.context)
     assert not verdict.allowed and "form a second cluster" in verdict.reason
     # A list of before the script says nothing of the restored cluster.
     plan(run_with(place, ended), view=replace(view, members=replace(view.members, at=BEGUN - 60)))
@@ -122,11 +122,11 @@ def test_a_member_that_the_restore_did_not_stop_would_go_on_beside_the_old_clust
 
 def test_what_is_typed_is_asked_with_the_age_of_the_restore(place: Place) -> None:
     made = plan(run_with(place, [command("one"), entry("ended", status=0)]))
-    ask = made.steps[0].ask
+    ask = made.step("begin").ask
     assert ask is not None
     place.world.now = lambda: BEGUN + 3 * 86400 + 3600  # type: ignore[method-assign]
     gate = ask(place.context)
-    assert "which was run 3 d 1 h ago" in gate.prompt and gate.phrase == made.steps[0].gate.phrase
+    assert "which was run 3 d 1 h ago" in gate.prompt and gate.phrase == made.step("begin").gate.phrase
 
 
 # -- the quorum

@@ -308,11 +308,15 @@ def test_a_new_backup_is_offered_on_the_recovery_host_and_goes_into_every_store(
 
 def test_no_backup_is_offered_that_would_be_refused_while_a_host_is_off() -> None:
     told = decided()
-    told = replace(told, others=(replace(told.others[0], reached=False), *told.others[1:]))
+    told = replace(told, others=(replace(told.others[0], reached=False), *told.others[1:]), guard=True)
     assert [s.key for s in restore_report.report_steps("restore-1", told)] == ["report"]
-    left = " ".join(restore_end.what_is_left(told, cast(StepContext, Found())))
-    assert "Keep masternode2 off until rebuilt with empty disks" in left
-    assert "approve the certificate requests (:csr), and take a backup" in left
-    first, *others = restore_end.next_steps(told)
-    assert first == "Rebuild masternode2 with empty disks. Keep it off until then."
-    assert ":csr" in others[0] and others[1] == "Take a backup: b"
+    context = cast(StepContext, Found())
+    steps = restore_end.report_remaining(told, context.view())["next"]
+    assert steps[:5] == [
+        "Delete masternode2, or the operator waits for it: oc delete node masternode2",
+        "Rebuild masternode2 with empty disks. Keep it off until then.",
+        "Approve the certificate requests: :csr, twice for each node",
+        "When all members vote, turn the quorum guard on: :guard",
+        "Take a backup: b",
+    ]
+    assert restore_end.what_is_left(told, context)[:5] == steps[:5]
