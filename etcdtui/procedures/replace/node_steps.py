@@ -133,7 +133,7 @@ def build_static_pods_check(decisions: Sequence[ReplaceDecision]) -> tuple[Step,
     kept_names = planned_names - {decision.target.name for decision in decisions if decision.gets_new_node}
     step = Step(
         key="static pods",
-        title="Wait for the rest of the control plane",
+        title="Wait for the other static pods",
         why="Their operators install API server, controller manager and scheduler on a new host.",
         phase=LAST,
         action=LocalWork(only_watched),
