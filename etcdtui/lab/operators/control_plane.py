@@ -53,8 +53,8 @@ class ControlPlaneOperators:
         is_api_up: Callable[[], bool],
     ) -> None:
         self._fleet, self._store, self._monitor, self._is_api_up = fleet, store, monitor, is_api_up
-        etcd_pods = EtcdPods(fleet, self.plan, keyring, Readiness(monitor), pace.notice)
-        self._etcd = EtcdOperator(store, monitor, etcd_pods, keyring, self.plan().era, pace)
+        self._etcd_pods = EtcdPods(fleet, self.plan, keyring, Readiness(monitor), pace.notice)
+        self._etcd = EtcdOperator(store, monitor, self._etcd_pods, keyring, self.plan().era, pace)
         self._pods = {plural: CompanionPods(fleet, self.plan, access, pod) for plural, pod in OTHERS.items()}
         self._rollouts = {plural: Rollout(pods, pace, time.monotonic) for plural, pods in self._pods.items()}
         self._checkpoints: dict[frozenset[str], Checkpoint] = {}
@@ -88,6 +88,7 @@ class ControlPlaneOperators:
         while not stopping.wait(STEP_INTERVAL_SECONDS):
             member_ids = frozenset(member.id for member in self._monitor.members())
             self._follow_undo(member_ids)
+            self._etcd_pods.probe()
             self._etcd.step(api_is_up=self._is_api_up())
             for plural in OTHERS:
                 # If an object or host disappears meanwhile, the next step handles it.

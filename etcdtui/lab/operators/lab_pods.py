@@ -8,6 +8,7 @@ from dataclasses import replace
 from etcdtui.lab import tree
 from etcdtui.lab.hosts import etcd_start
 from etcdtui.lab.hosts.fleet import Fleet, Host, Power
+from etcdtui.lab.hosts.kubelet import ContainerState
 from etcdtui.lab.members import Readiness
 from etcdtui.lab.operators.environment import NodeState
 from etcdtui.lab.operators.secrets import Keyring
@@ -45,6 +46,15 @@ class EtcdPods:
     def read_nodes(self) -> tuple[NodeState, ...]:
         return tuple(self._read_node(self._fleet.host(node.name)) for node in self._plan().nodes)
 
+    def probe(self) -> None:
+        """Probe the containers as their kubelets do, also while no operator looks at them."""
+        for host in self._fleet.hosts:
+            self._is_ready(host)
+
+    def _is_ready(self, host: Host) -> bool:
+        etcd = _find_running_etcd(host)
+        return etcd is not None and self._readiness.is_ready(host.node.name, etcd.id)
+
     def start_installer(self, node: Node) -> bool:
         host = self._fleet.host(node.name)
         if not _starts_pods(host):
@@ -63,17 +73,21 @@ class EtcdPods:
 
     def _read_node(self, host: Host) -> NodeState:
         containers = host.kubelet.containers("etcd") if host.ready else []
-        etcd = next((c for c in containers if c.name == "etcd" and c.state == "running"), None)
         revision = _read_revision(host, "etcd")
         is_restore_pod = bool(containers) and all(container.name != "etcdctl" for container in containers)
         return NodeState(
             host.node,
             pod_revision=0 if is_restore_pod else revision,
-            pod_ready=etcd is not None and self._readiness.is_ready(host.node.name, etcd.id),
-            awaits_member=etcd is not None and _awaits_member(host),
+            pod_ready=self._is_ready(host),
+            awaits_member=_find_running_etcd(host) is not None and _awaits_member(host),
             not_ready_since=host.silent_since if host.silent(self._notice) else "",
             waiting_containers=tuple((c.name, c.waiting) for c in containers if c.waiting),
         )
+
+
+def _find_running_etcd(host: Host) -> ContainerState | None:
+    containers = host.kubelet.containers("etcd") if host.ready else []
+    return next((c for c in containers if c.name == "etcd" and c.state == "running"), None)
 
 
 def _starts_pods(host: Host) -> bool:

@@ -48,7 +48,7 @@ class Keyring:
 
     def collect(self, nodes: Sequence[Node]) -> None:
         """Copy the secrets of these nodes into ``etcd-all-certs``, unless one is missing."""
-        data = {}
+        data: dict[str, str] = {}
         for name in (_name(kind, node) for node in nodes for kind in KINDS):
             secret = self._objects.find(SECRETS, name)
             if secret is None:
