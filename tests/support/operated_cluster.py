@@ -60,7 +60,7 @@ class OperatedCluster:
         self.pods = {name: (FIRST_REVISION, 0.0) for name in NAMES}  # revision (0: a restore's), start
         self.member_list = [self._make_member(name, 0xA1 + n) for n, name in enumerate(NAMES)]
         self.events, self.forbidden, self.api_is_up = [], set(), True
-        self.other_operators = {}  # name -> its condition that is true besides Available
+        self.other_operators = {}  # name -> "Progressing", or "Degraded" and not available
         self._next_id = 0xB1
         self.store = DatedStore(self.now)
         spec = {"observedConfig": {"controlPlane": {"replicas": 3}}}
@@ -256,9 +256,8 @@ class OperatedCluster:
         summary = conditions.summarize(self.get(api_objects.ETCD)["status"]["conditions"])
         by_name = {"etcd": conditions.merge_reports([], summary)}
         for name, kind in self.other_operators.items():
-            by_name[name] = [
-                {"type": one, "status": "True", "message": "rolling"} for one in ("Available", kind)
-            ]
+            true_types = (kind,) if kind == "Degraded" else (kind, "Available")
+            by_name[name] = [{"type": one, "status": "True", "message": "rolling"} for one in true_types]
         return [
             {"metadata": {"name": name}, "status": {"conditions": found}} for name, found in by_name.items()
         ]

@@ -19,6 +19,10 @@ from etcdtui.text import clean, listed
 
 _GUARD_OFF_PATCH = json.dumps({"spec": {"unsupportedConfigOverrides": {GUARD_OVERRIDE: True}}})
 GUARD_OFF_COMMAND = f"oc patch etcd/cluster --type=merge -p '{_GUARD_OFF_PATCH}'"
+# As documented. It removes all overrides, because an empty set of them would block updates of OpenShift.
+GUARD_ON_COMMAND = (
+    """oc patch etcd/cluster --type=merge -p '{"spec": {"unsupportedConfigOverrides": null}}'"""
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,16 +76,30 @@ def write_node_deletion(facts: ApiFacts | None, name: str) -> str:
     return f"oc delete node {clean(name, 253)}"
 
 
-def describe_dead_target(facts: ApiFacts) -> OpenItem | None:
+def advise_on_unready_node(view: ClusterView, name: str) -> str:
+    """How a rollout gets past a node that is not Ready.
+
+    Deleting the Node of a voter would let the rollout restart the others without a quorum. A node without a
+    member may hold the data from before a restore, which must not start again.
+    """
+    listing, shown = view.members.value, clean(name, 100)
+    if listing is None:
+        return f"Find out why {shown} is down."
+    if any(member.name == name for member in listing.members):
+        replace = WriteKey.REPLACE.shown(view.read_only)
+        return f"Bring {shown} back, or replace its member ({replace}): it still counts toward quorum."
+    return (
+        f"If {shown} is to be rebuilt, keep it off and delete it: {write_node_deletion(view.api.value, name)}"
+    )
+
+
+def describe_dead_target(view: ClusterView, facts: ApiFacts) -> OpenItem | None:
     """The operator's installer prefers a node that is down, and waits for it without a limit."""
     node = facts.node(facts.installing)
     if node is None or node.ready:
         return None
-    name = clean(node.name, 100)
-    return OpenItem(
-        f"the rollout waits for {name}, which is not Ready",
-        f"Start {name}. If it is gone for good, delete it: {write_node_deletion(facts, node.name)}",
-    )
+    state = f"the rollout waits for {clean(node.name, 100)}, which is not Ready"
+    return OpenItem(state, advise_on_unready_node(view, node.name))
 
 
 def list_open_items(view: ClusterView) -> tuple[OpenItem, ...]:
@@ -93,7 +111,7 @@ def list_open_items(view: ClusterView) -> tuple[OpenItem, ...]:
 
 def _list_operator_items(view: ClusterView, facts: ApiFacts) -> Iterator[OpenItem]:
     wait = "Reboot no node until the etcd operator has finished its rollout."
-    if dead_target := describe_dead_target(facts):
+    if dead_target := describe_dead_target(view, facts):
         yield dead_target
     elif facts.nodes_behind:
         yield OpenItem(

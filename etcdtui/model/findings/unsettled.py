@@ -18,6 +18,7 @@ from etcdtui.model.findings.finding import Finding, Rule, Severity
 
 
 def report_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    conditions = " For that, nodes that are gone must be deleted, and the quorum guard must be off."
     for node, kind in find_restore_pods(view).items():
         item = describe_restore_pod(node, kind)
         endangers_others = kind is RestorePod.QUORUM and health.quorum.voters > 1
@@ -26,8 +27,7 @@ def report_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
             f"restore-pod-{node}",
             Severity.CRITICAL if endangers_others else Severity.WARNING,
             f"{item.state}.",
-            "The etcd operator replaces it in its next rollout. For that, nodes that are gone must be "
-            "deleted, and the quorum guard must be off until all members vote.",
+            f"The etcd operator replaces it in its next rollout.{conditions if health.nodes else ''}",
             item.step,
             node,
         )
@@ -37,7 +37,7 @@ def report_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding
     facts = view.api.current(view.now, FRESH_API)
     if facts is None:
         return
-    if item := describe_dead_target(facts):
+    if item := describe_dead_target(view, facts):
         yield Finding(
             Code.ROLLOUT_STUCK,
             "rollout-stuck",

@@ -20,7 +20,20 @@ from etcdtui.text import clean, listed
 def check_settled(
     context: StepContext, resource: Mapping[str, Any], deleted_secrets: Collection[str] = ()
 ) -> CheckResult:
-    """No rollout runs or is still to come, and every node runs etcd's usual pod."""
+    """As ``check_etcd_settled``, and no other operator of the control plane is rolling out: the API servers
+    get the new addresses of etcd, and a new node gets all their pods."""
+    result, view = check_etcd_settled(context, resource, deleted_secrets), context.view()
+    operators = view.api.value.operators if view.api.value else ()
+    rolling = [operator.name for operator in operators if operator.name in OPERATORS and operator.progressing]
+    return (
+        CheckResult(False, f"Still rolling out: {listed(rolling)}.") if result.allowed and rolling else result
+    )
+
+
+def check_etcd_settled(
+    context: StepContext, resource: Mapping[str, Any], deleted_secrets: Collection[str] = ()
+) -> CheckResult:
+    """No rollout of etcd runs or is still to come, and every node runs its usual pod."""
     rollout = parse_rollout(resource)
     if not rollout.done:
         return CheckResult(False, rollout.sentence)
@@ -57,9 +70,6 @@ def _describe_pods(view: ClusterView, rollout: Rollout) -> str:
         return f"The restore pod still runs on {listed(list(map(clean, restoring)))}."
     if unready := [clean(node.name) for node in rollout.nodes if not pod_ready(facts, node.name)]:
         return f"The etcd pod is not ready on {listed(unready)}."
-    # The API servers are rolled out with the new addresses of etcd, and all three onto a new node.
-    if rolling := [one.name for one in facts.operators if one.name in OPERATORS and one.progressing]:
-        return f"Still rolling out: {listed(rolling)}."
     return ""
 
 

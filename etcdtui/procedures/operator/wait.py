@@ -139,7 +139,7 @@ def _advise(view: ClusterView) -> str:
     facts = view.api.current(view.now, FRESH_API)
     if facts is None:
         return ""
-    if dead_target := describe_dead_target(facts):
+    if dead_target := describe_dead_target(view, facts):
         return f"For now {dead_target.state}. {dead_target.step}"
     health = judge(view)
     if health.nodes and is_guard_blocking(facts, health):

@@ -20,7 +20,7 @@ from etcdtui.openshift.releases import recognise
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Gate, LocalWork, Step, StepContext
-from etcdtui.procedures.operator.goals import check_settled
+from etcdtui.procedures.operator.goals import check_etcd_settled
 from etcdtui.procedures.operator.wait import USUAL_ROLLOUT_SECONDS, OperatorWait
 from etcdtui.procedures.repair import member_checks as checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
@@ -157,7 +157,7 @@ def _watch(decided: RepairDecision, before: int) -> Step:
     def check_rolled_out(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
         if operators.parse_rollout(resource).latest <= before:
             return CheckResult(False, "The operator has yet to make a new revision.")
-        return check_settled(context, resource, decided.secrets)
+        return check_etcd_settled(context, resource, decided.secrets)
 
     return Step(
         key="rollout",

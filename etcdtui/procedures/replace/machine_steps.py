@@ -277,7 +277,7 @@ def _node_ready(world: StepContext, decided: ReplaceDecision) -> CheckResult:
         return state
     # The old host may have registered its node again before it was powered off.
     other_names = [node.name for node in facts.nodes if node.name != decided.target.name]
-    obstacle = node_steps.describe_dead_nodes(facts, other_names)
+    obstacle = node_steps.describe_dead_nodes(view, other_names)
     return CheckResult(False, f"{state.reason} {obstacle}") if obstacle else state
 
 

@@ -9,9 +9,10 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Sequence
 
-from etcdtui.model.cluster.platform import OPERATORS, ApiFacts, OperatorFacts
+from etcdtui.model.advice.unsettled import advise_on_unready_node
+from etcdtui.model.cluster.platform import OPERATORS, OperatorFacts
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.cluster.view import FRESH_API
+from etcdtui.model.cluster.view import FRESH_API, ClusterView
 from etcdtui.openshift import oc_command as oc
 from etcdtui.openshift.api_objects import NODES, parse_nodes
 from etcdtui.procedures.engine.changes import Change
@@ -114,14 +115,15 @@ def _check_no_namesake(context: StepContext, decision: ReplaceDecision) -> Check
     return CheckResult(True, f"No new member is called {decision.name}.")
 
 
-def describe_dead_nodes(facts: ApiFacts, ignored: Collection[str] = ()) -> str:
+def describe_dead_nodes(view: ClusterView, ignored: Collection[str] = ()) -> str:
     """Control plane nodes that hold up every rollout, and what ends that; empty if there is none."""
-    names = [clean(node.name) for node in facts.nodes if not node.ready and node.name not in ignored]
+    nodes = view.api.value.nodes if view.api.value else ()
+    names = [node.name for node in nodes if not node.ready and node.name not in ignored]
     if not names:
         return ""
     return (
-        f"The etcd operator's rollout waits for every node that is not Ready: {listed(names)}. Bring it "
-        f"back, or if its host is gone for good, run: oc delete node {' '.join(names)}"
+        f"The etcd operator's rollout waits for every node that is not Ready: {listed(list(map(clean, names)))}. "
+        f"{advise_on_unready_node(view, names[0])}"
     )
 
 

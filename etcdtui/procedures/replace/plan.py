@@ -134,7 +134,7 @@ def _describe_other_dead_nodes(view: ClusterView, decisions: Sequence[ReplaceDec
     facts, first = view.api.current(view.now, FRESH_API), decisions[0]
     if facts is None or first.only_removed or not first.platform.operator:
         return ""
-    return node_steps.describe_dead_nodes(facts, [decision.target.name for decision in decisions])
+    return node_steps.describe_dead_nodes(view, [decision.target.name for decision in decisions])
 
 
 def _chosen(

@@ -261,7 +261,7 @@ def _check_operator_idle(context: StepContext, resource: Mapping[str, Any]) -> C
     """An old cluster with a failed member or node returns with it, and cannot settle."""
     view = context.view()
     facts = view.api.current(view.now, FRESH_API)
-    had_failed = judge(view).level is not Level.HEALTHY or (facts and describe_dead_target(facts))
+    had_failed = judge(view).level is not Level.HEALTHY or (facts and describe_dead_target(view, facts))
     if had_failed:
         return CheckResult(True, "The etcd operator works again.")
     return check_settled(context, resource)

@@ -11,6 +11,7 @@ from functools import partial
 from typing import Any
 
 from etcdtui.model.advice.unsettled import find_restore_pods
+from etcdtui.model.cluster import platform
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift import oc_command as oc
 from etcdtui.openshift import operators
@@ -197,14 +198,18 @@ def _check_revision_made(
 def _check_stable(decision: RestoreTargets, context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
     if not decision.off and not (settled := check_settled(context, resource)).allowed:
         return settled
+    # While a host is off, operators such as that of the control plane machine set are not available.
     unstable = [
         f"{clean(operator.name)} {lacks}: {clean(operator.message, 160)}."
         for operator in parse_operators(context.objects().get_list(OPERATORS))
         if (lacks := lacking(decision, operator))
+        and (not decision.off or operator.name in platform.OPERATORS)
     ]
     if unstable:
         return CheckResult(False, clean(" ".join(unstable[:4]), 600))
-    return CheckResult(True, f"All operators are {'available' if decision.off else 'stable'}.")
+    return CheckResult(
+        True, "The control plane's operators are available." if decision.off else "All operators are stable."
+    )
 
 
 def _by_hand(decided: RestoreTargets) -> Step:

@@ -11,12 +11,13 @@ from etcdtui.etcd import json_shapes as shapes
 from etcdtui.etcd.commands import ClientAccess, alarm_list_json, etcdctl
 from etcdtui.model.advice.member_return import pod_ready
 from etcdtui.model.advice.unsettled import (
+    GUARD_ON_COMMAND,
     describe_restore_pod,
     find_restore_pods,
     list_open_items,
     write_node_deletion,
 )
-from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.health import Level, judge
 from etcdtui.model.cluster.key_hashes import Sameness
 from etcdtui.model.cluster.platform import OPERATORS
 from etcdtui.model.cluster.quorum import CheckResult
@@ -275,36 +276,43 @@ def report_remaining(decision: RestoreTargets, view: ClusterView, *advice: str) 
     kept = [f"{clean(decision.safety_copy)} on {decision.recovery.host}"]
     kept += [f"{decision.data_aside(master)} on {master.host}" for master in decision.reached]
     later = (*advice, f"After some healthy days, delete the old data: {listed(kept)}")
-    if decision.off:
-        return {NEXT_STEPS: [*_list_rebuild_steps(decision, view), *later]}
+    if rebuild_steps := _list_rebuild_steps(decision, view):
+        return {NEXT_STEPS: [*rebuild_steps, *later]}
     return report_open_items(view, *later)
 
 
 def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str]:
-    """From a restore with hosts off to a settled cluster."""
-    off = listed([master.host for master in decision.off])
-    them, in_turn = ("it", "") if len(decision.off) == 1 else ("them", ", one at a time")
+    """From a restore with hosts off to a settled cluster; empty if none is off, or all are back by now."""
+    health, facts = judge(view), view.api.value
+    members = {row.member.name for row in health.members if row.well}
+    # Under other names, rebuilt hosts show only in the number of voters.
+    all_back = health.level is Level.HEALTHY and health.quorum.voters > len(decision.others)
+    missing_hosts = [master for master in decision.off if master.node not in members]
+    if all_back or not missing_hosts:
+        return []
     steps = [describe_restore_pod(node, kind).step for node, kind in find_restore_pods(view).items()]
-    facts = view.api.value
-    for master in decision.off:
-        if facts is None or facts.node(master.node) is not None:
+    for master in missing_hosts:
+        node = facts.node(master.node) if facts else None
+        if facts is None or (node is not None and not node.ready):
             command = write_node_deletion(facts, master.node)
-            steps.append(f"Delete {master.host}, or the operator waits for it: {command}")
+            steps.append(f"Before its rebuild, delete {master.host}, or the operator waits for it: {command}")
+    hosts = listed([master.host for master in missing_hosts])
+    them, in_turn = ("it", "") if len(missing_hosts) == 1 else ("them", ", one at a time")
+    approve = WriteKey.REQUESTS if decision.api else WriteKey.REQUESTS.by_hand
     steps += [
-        f"Rebuild {off} with empty disks{in_turn}. Keep {them} off until then.",
-        f"Approve the certificate requests: {WriteKey.REQUESTS}, twice for each node",
+        f"Rebuild {hosts} with empty disks{in_turn}. Keep {them} off until then.",
+        f"Approve the certificate requests, twice for each node: {approve}",
     ]
     if decision.turns_guard_off:
-        steps.append(f"When all members vote, turn the quorum guard on: {WriteKey.QUORUM_GUARD}")
+        turn_on = WriteKey.QUORUM_GUARD if decision.api else GUARD_ON_COMMAND
+        steps.append(f"When all members vote, turn the quorum guard on: {turn_on}")
     return [*steps, f"Take a backup: {WriteKey.BACKUP}"]
 
 
 def what_is_left(decided: RestoreTargets, world: StepContext) -> list[str]:
     """Remaining tasks for the user."""
     view, past = world.view(), past_of(decided, world)
-    said = (
-        _list_rebuild_steps(decided, view) if decided.off else [item.step for item in list_open_items(view)]
-    )
+    said = _list_rebuild_steps(decided, view) or [item.step for item in list_open_items(view)]
     if past.behind:
         left = "; ".join(f"{name} ({how})" for name, how in to_restart(decided, world).items())
         said.append(f"{past.sentence}: {past.because}. Restart clients with stale watches: {left}.")

@@ -20,11 +20,11 @@ from etcdtui.procedures.journal import report_files
 from etcdtui.procedures.replace import backup_steps
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps.final_checks import report_remaining, what_is_left
+from etcdtui.procedures.restore.steps.rollout import REFRESH_TIMEOUT
 from etcdtui.procedures.restore.steps.run_script import READ_RATE, UPLOAD_RATE
 from etcdtui.procedures.restore.steps.stale_watches import lost_by_now, past_of
 from etcdtui.text import clean, grouped, listed
 
-REFRESH_TIMEOUT = 20.0  # seconds; after a resume the view may still be empty
 OWNERS = (
     "Databases and queues whose operators keep state in the API: does what they believe fit their volumes?",
     "Volumes and claims made or deleted since the backup: is storage left behind or missing?",

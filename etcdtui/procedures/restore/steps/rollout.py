@@ -9,14 +9,13 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from etcdtui.model.advice.unsettled import GUARD_OFF_COMMAND
-from etcdtui.model.cluster.health import in_words, judge
+from etcdtui.model.advice.unsettled import GUARD_OFF_COMMAND, GUARD_ON_COMMAND
+from etcdtui.model.cluster.health import Level, in_words, judge
 from etcdtui.model.cluster.platform import OperatorFacts
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.openshift import oc_command as oc
-from etcdtui.openshift import operators, quorum_guard
-from etcdtui.openshift.api_objects import ETCD
+from etcdtui.openshift import operators
 from etcdtui.openshift.operator_activity import LOG_COMMAND
 from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
@@ -39,6 +38,7 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.text import listed
 
 JOINED_WITHIN = 900.0  # seconds
+REFRESH_TIMEOUT = 20.0  # seconds; after a resume the view may still be empty
 CONTINUES = "The operator continues by itself."
 
 _FROM = re.compile(r"-from-(\d{1,9})\Z")
@@ -96,7 +96,7 @@ def _guard_off(decision: RestoreTargets) -> Step:
         why=f"With one member, the etcd operator refuses every rollout. {later}",
         gate=Gate(),
         ask=None,
-        skip_if=None if decision.off else joined(decision),
+        skip_if=_check_all_vote(),
         estimate=5.0,
         changes=(
             Change(
@@ -108,8 +108,16 @@ def _guard_off(decision: RestoreTargets) -> Step:
 
 
 @deferred
+def _check_all_vote(context: StepContext) -> CheckResult:
+    """A resumed run may find the members back, also those of hosts that were off."""
+    health = judge(context.look_again(REFRESH_TIMEOUT))
+    # Without the API's nodes, one healthy member would pass for the whole cluster.
+    return CheckResult(health.level is Level.HEALTHY and health.quorum.voters > 1, health.sentence)
+
+
+@deferred
 def _check_guard_stays_off(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    if not decision.off:
+    if not decision.off or _check_all_vote()(context).allowed:
         return CheckResult(False, "No host is left to be rebuilt.")
     hosts = listed([master.host for master in decision.off])
     return CheckResult(True, f"it stays off, or the operator could not add {hosts} after the rebuild.")
@@ -247,7 +255,7 @@ def make_manual_task(decision: RestoreTargets, *commands: str) -> ManualTask:
     if decision.turns_guard_off:
         first.append(GUARD_OFF_COMMAND)
         if not decision.off:
-            last.append(shlex.join(oc.command("patch", ETCD, quorum_guard.on(OTHERS))))
+            last.append(GUARD_ON_COMMAND)
     return ManualTask(tuple(map(ManualCommand, (*first, *commands, *last))))
 
 

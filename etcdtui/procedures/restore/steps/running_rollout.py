@@ -20,6 +20,7 @@ from etcdtui.refusals import Refusal
 from etcdtui.text import clean, listed
 
 KEY = "no rollout"
+WAS_IDLE = "was_idle"  # its fact; missing if it was skipped, or an older run lacks the step
 ASK_AFTER_SECONDS = 60.0  # soon, because a rollout that never ends may be the reason for the restore
 USUAL_SECONDS = 600.0
 
@@ -51,7 +52,9 @@ def _check_no_rollout(context: StepContext, decision: RestoreTargets) -> CheckRe
         pending = _describe_rollout(context.view(), hosts) or _describe_installers(context, decision, hosts)
     except Unreachable as error:  # waiting would not help; the checks before each stop refuse
         return CheckResult(True, f"Installers are checked for again before each stop. {error.message}")
-    return CheckResult(not pending, pending or "No installer of the etcd operator runs or is about to.")
+    return CheckResult(
+        not pending, pending or "No installer of the etcd operator runs or is about to.", {WAS_IDLE: True}
+    )
 
 
 @precheck(Refusal.ROLLOUT_RUNNING)
@@ -60,11 +63,14 @@ def check_no_installer(
 ) -> CheckResult:
     """Right before etcd of ``host`` is stopped; without one, before the script, for all hosts."""
     hosts = _list_hosts(decision)
-    if host is not None and not context.fact(KEY, "skipped"):
+    if host is not None and context.fact(KEY, WAS_IDLE):
         # A rollout that waits for a host that is stopped already would never end.
         rollout = _describe_rollout(context.view(), hosts[hosts.index(host) :])
         if rollout:
-            return refuse_for_now(f"{rollout} It could start etcd again, so it must finish first.")
+            return refuse_for_now(
+                f"{rollout} It could start etcd again, so it must finish first. If it is stuck, abandon this "
+                "run and plan again: the new run lets you skip the wait."
+            )
     installers = _describe_installers(context, decision, [host] if host else hosts)
     if installers:
         return refuse_for_now(f"{installers} It writes etcd's manifest, so it must end first.")

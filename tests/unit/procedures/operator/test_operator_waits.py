@@ -1,13 +1,14 @@
 """The steps that wait for the etcd operator, against its simulation with the real delays."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from etcdtui.lab.object_store import SECRETS
 from etcdtui.model.advice.maintenance import may_take_down
 from etcdtui.model.advice.risks import Acceptance
-from etcdtui.model.advice.unsettled import GUARD_OFF_COMMAND, list_open_items
+from etcdtui.model.advice.unsettled import GUARD_OFF_COMMAND, GUARD_ON_COMMAND, list_open_items
 from etcdtui.model.cluster.health import Level, judge
 from etcdtui.model.findings.all_rules import find
 from etcdtui.model.findings.codes import Code
@@ -15,14 +16,15 @@ from etcdtui.openshift import quorum_guard
 from etcdtui.openshift.api_objects import ETCD
 from etcdtui.openshift.operators import redeployment, redeployment_reason, secret_names
 from etcdtui.openshift.paths import Layout
-from etcdtui.procedures.engine.procedure import LEFT, NEXT_STEPS
+from etcdtui.procedures.engine.procedure import LEFT, NEXT_STEPS, PASSES_BY_ITSELF
 from etcdtui.procedures.operator.goals import check_settled
 from etcdtui.procedures.operator.wait import SILENT, STEADY_SECONDS, OperatorWait
 from etcdtui.procedures.replace import rejoin_steps
 from etcdtui.procedures.replace.decision import Case, Command, Platform, ReplaceDecision
 from etcdtui.procedures.restore import undo_steps
 from etcdtui.procedures.restore.decision import ANSWERS, Master
-from etcdtui.procedures.restore.steps import etcd_only, final_checks, rollout
+from etcdtui.procedures.restore.steps import etcd_only, final_checks, rollout, running_rollout
+from etcdtui.procedures.restore.steps.stop_hosts import list_stop_checks
 from etcdtui.refusals import Refusal
 from tests import restoring, views
 from tests.support.operated_cluster import NAMES, ONE, REAL_PACE, THREE, TWO, OperatedCluster
@@ -145,6 +147,20 @@ def test_restore_with_two_hosts_off_lists_what_remains_and_following_that_settle
     assert cluster.stays_calm() and list_open_items(cluster.view()) == ()
 
 
+def test_run_resumed_after_the_rebuild_leaves_the_guard_on_and_names_no_node_to_delete(cluster):
+    decision = decide_restore(TWO, THREE)
+    run_steps(cluster, etcd_only.rollout(decision))
+    assert not is_guard_off(cluster)
+    (only_step,) = final_checks.report_remaining(decision, cluster.view())[NEXT_STEPS]
+    assert "delete the old data" in only_step
+
+
+def test_restore_with_a_host_off_does_not_wait_for_operators_that_need_that_host(cluster):
+    cluster.restore(dead=(TWO, THREE))
+    cluster.other_operators["control-plane-machine-set"] = "Degraded"
+    run_steps(cluster, etcd_only.rollout(decide_restore(TWO, THREE)))
+
+
 def test_status_names_the_guard_that_blocks_a_restored_member(cluster):
     cluster.restore()
     cluster.advance(600)
@@ -158,7 +174,36 @@ def test_restore_without_a_kubeconfig_shows_the_commands_for_the_guard(make_step
     (step,) = make_steps(decide_restore(*off, api=False, guard=True))
     commands = [manual.command for manual in step.by_hand]
     assert commands[: len(off) + 1] == [*(f"oc delete node {name}" for name in off), GUARD_OFF_COMMAND]
-    assert (f'"{quorum_guard.GUARD}": null' in commands[-1]) == (not off)
+    assert (commands[-1] == GUARD_ON_COMMAND) == (not off)
+
+
+# -- a rollout before the hosts are stopped
+
+
+def test_stop_of_a_host_waits_for_a_rollout_that_began_after_the_plan(cluster, monkeypatch):
+    monkeypatch.setattr(running_rollout, "state_of", lambda *_: SimpleNamespace(installer_running=False))
+    decision = decide_restore()
+    wait, (*_, precheck) = (
+        running_rollout.make_wait_step(decision),
+        list_stop_checks(decision, decision.reached[0]),
+    )
+    facts = wait.verify.check(cluster).facts
+    cluster.fact = lambda step, name: facts.get(name)
+    assert precheck(cluster).allowed
+    cluster.patch(ETCD, redeployment("by somebody else"))
+    cluster.advance_until(lambda: not cluster.rollout.done)
+    refusal = precheck(cluster)
+    assert refusal.code is Refusal.ROLLOUT_RUNNING and refusal.facts[PASSES_BY_ITSELF]
+    assert not wait.verify.check(cluster).allowed
+    assert cluster.wait_for(precheck)[-1].allowed and cluster.rollout.done
+
+
+def test_stop_of_a_host_ignores_a_stuck_rollout_whose_wait_was_skipped(cluster, monkeypatch):
+    monkeypatch.setattr(running_rollout, "state_of", lambda *_: SimpleNamespace(installer_running=False))
+    cluster.patch(ETCD, redeployment("by somebody else"))
+    cluster.advance_until(lambda: not cluster.rollout.done)
+    decision = decide_restore()
+    assert running_rollout.check_no_installer(decision, decision.reached[0])(cluster).allowed
 
 
 # -- an undo
@@ -182,7 +227,7 @@ def test_undo_to_a_cluster_with_a_dead_node_does_not_wait_for_its_rollout(cluste
     cluster.advance(900)
     decision = decide_restore(THREE, accept=(Acceptance(ANSWERS, "", "", ""),))
     result, _ = cluster.run_step(undo_steps.quorum_step(decision))
-    assert result.allowed and result.facts[NEXT_STEPS][0].endswith(f"oc delete node {THREE}")
+    assert result.allowed and result.facts[LEFT] == f"the rollout waits for {THREE}, which is not Ready"
 
 
 # -- a replacement
@@ -217,12 +262,16 @@ def test_replacement_ends_settled_if_lease_and_revisions_cannot_be_read(cluster)
     assert cluster.stays_calm()
 
 
-def test_wait_names_the_dead_node_that_holds_up_a_rollout(cluster):
+def test_wait_advises_deleting_a_dead_node_only_once_its_member_is_gone(cluster):
     cluster.turn_guard(off=True)
     cluster.dead.add(THREE)
     cluster.patch(ETCD, redeployment("test"))
-    result = cluster.wait_for(OperatorWait(check_settled, steady=True))[-1]
-    assert not result.allowed and result.reason.endswith(f"oc delete node {THREE}")
+    wait = OperatorWait(check_settled, steady=True)
+    result = cluster.wait_for(wait, limit=600)[-1]
+    assert not result.allowed and "replace its member" in result.reason and "oc delete" not in result.reason
+    cluster.remove_member(THREE)
+    reason = cluster.wait_for(wait, limit=60)[-1].reason
+    assert reason.endswith(f"keep it off and delete it: oc delete node {THREE}")
 
 
 def test_steady_wait_begins_again_after_an_outage_of_the_api(cluster):

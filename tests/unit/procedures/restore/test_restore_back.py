@@ -186,7 +186,7 @@ def test_what_is_left_for_people_is_named() -> None:
     assert told.safety_copy in said and all(told.data_aside(m) in said for m in told.others)
     gone_ones = tuple(replace(m, reached=False) for m in told.others)
     assert "with empty disks, one at a time. Keep them off" in " ".join(
-        restore_end.what_is_left(replace(told, others=gone_ones), world)
+        restore_end.what_is_left(replace(told, others=gone_ones), cast(StepContext, FakeWorld(lost())))
     )
 
 

@@ -29,7 +29,7 @@ from tests.unit.procedures.restore.test_restore_back import RAISED, decided, rai
 from tests.unit.procedures.restore.test_restore_quorum import decided as quorum
 from tests.unit.procedures.restore.test_restore_quorum import seen
 from tests.unit.procedures.restore.test_restore_steps import Quiet
-from tests.views import NAMES, NOW, api, healthy
+from tests.views import NAMES, NOW, api, endpoint, gone, healthy
 
 
 @pytest.fixture
@@ -311,11 +311,12 @@ def test_no_backup_is_offered_that_would_be_refused_while_a_host_is_off() -> Non
     told = replace(told, others=(replace(told.others[0], reached=False), *told.others[1:]), guard=True)
     assert [s.key for s in restore_report.report_steps("restore-1", told)] == ["report"]
     context = cast(StepContext, Found())
+    context.shown = healthy(endpoints=(endpoint(1), gone(2), endpoint(3)), api=Reading())
     steps = restore_end.report_remaining(told, context.view())["next"]
     assert steps[:5] == [
-        "Delete masternode2, or the operator waits for it: oc delete node masternode2",
+        "Before its rebuild, delete masternode2, or the operator waits for it: oc delete node masternode2",
         "Rebuild masternode2 with empty disks. Keep it off until then.",
-        "Approve the certificate requests: :csr, twice for each node",
+        "Approve the certificate requests, twice for each node: :csr",
         "When all members vote, turn the quorum guard on: :guard",
         "Take a backup: b",
     ]
