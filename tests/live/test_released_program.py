@@ -15,7 +15,7 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
-from tests.live.guiding import GONE, Guided, keys_of, whole
+from tests.live.guiding import GONE, Guided, assert_settled, keys_of, whole
 from tests.live.labs import Lab
 from tests.live.test_restore import Typing, keys, on_etcd
 from tests.live.watched import watched
@@ -23,7 +23,7 @@ from tests.waiting import GIVE_UP
 
 pytestmark = [pytest.mark.live, pytest.mark.drill]
 
-RELEASED = ("2787d0b", "52cd7cf4")
+RELEASED = ("2787d0b", "52cd7cf4", "37de8766")
 ROOT = Path(__file__).parents[2]
 
 
@@ -134,6 +134,24 @@ def test_a_restore(released, cluster, state):
     assert keys(cluster) == before
 
 
+def test_restore_that_the_quorum_guard_held_up_is_resumed_and_settles(released, state, tmp_path):
+    if released.name != "37de8766":
+        pytest.skip("the others plan the same steps")
+    with Lab(keys=200, pace=0.2, era="newest") as lab, watched(lab, tmp_path / "watch") as cluster:
+        on_etcd(cluster, "put", "/wanted/before", "1")
+        assert begun(released, cluster, state, "backup")["ending"] == "done"
+        on_etcd(cluster, "put", "/wanted/after", "2")
+        last = begun(released, cluster, state, "restore", until=("redeploy etcd", "failed"))
+        assert last["state"] == "failed" and len(cluster.look().health.members) == 1
+        operations, made = left(cluster, state)
+        run = Typing(cluster, made, Journal(state / "journal"))
+        finished = run.run()
+        assert (finished.ending, finished.left) == (Ending.DONE, ""), (finished.sentence, run.stuck)
+        assert_settled(cluster)
+        assert keys(cluster) == {"/wanted/before"} and operations.debts() == ()
+        assert "guard off" in etcdtui(cluster, "journal", made.id, "--json")
+
+
 def test_a_replacement(released, cluster, state):
     before = keys_of(cluster)
     target = cluster.look().member(GONE).member.id
@@ -154,7 +172,11 @@ def test_interrupted_repair_is_finished(released, cluster, state):
     begun(released, cluster, state, "repair", GONE, until=("end", "verifying"))
     etcdtui(cluster, "resume", "--yes")
     (run,) = Journal(state / "journal").runs("lab")
-    assert (run.kind, run.schema, run.ending) == ("repair", 1, Ending.DONE)
+    assert (run.kind, run.schema, run.ending) == (
+        "repair",
+        2 if released.name == "37de8766" else 1,
+        Ending.DONE,
+    )
     assert [entry.step for entry in run.entries if entry.kind == "command"] == ["end"]
     cluster.healthy()
 

@@ -121,8 +121,9 @@ def describe_dead_nodes(view: ClusterView, ignored: Collection[str] = ()) -> str
     names = [node.name for node in nodes if not node.ready and node.name not in ignored]
     if not names:
         return ""
+    shown = listed([clean(name) for name in names])
     return (
-        f"The etcd operator's rollout waits for every node that is not Ready: {listed(list(map(clean, names)))}. "
+        f"The etcd operator's rollout waits for every node that is not Ready: {shown}. "
         f"{advise_on_unready_node(view, names[0])}"
     )
 

@@ -13,9 +13,19 @@ from etcdtui.errors import Cancelled, NotAllowed
 from etcdtui.local_files import Moved
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.events import Progress, UserAnswer
-from etcdtui.procedures.engine.procedure import Gate, Goal, LocalWork, Reporter, Step, StepContext, Work
+from etcdtui.procedures.engine.procedure import (
+    Gate,
+    Goal,
+    LocalWork,
+    Reporter,
+    Step,
+    StepContext,
+    Work,
+    refuse_for_now,
+)
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
+from etcdtui.refusals import Refusal
 from tests.procedures import (
     QUICK,
     FakeJobs,
@@ -200,3 +210,21 @@ def test_last_line_of_local_work_is_its_progress_unchanged(tmp_path):
     human.on.append((lambda event: line in getattr(event, "awaiting", ""), lambda engine: shown.set()))
     run(procedure(Step("wait", "Wait", "Because.", LocalWork(work))), Journal(tmp_path), human=human)
     assert {text for text in human.awaited if text} == {line}
+
+
+def test_refusal_that_passes_by_itself_is_waited_for_with_all_prechecks_repeated(journal: Journal) -> None:
+    calls, waiting = [], refuse_for_now("A rollout runs.")
+    results = iter([waiting, waiting, waiting, CheckResult(True, "None runs.")])
+    prechecks = (lambda _: calls.append("first") or CheckResult(True, "Fine."), lambda _: next(results))
+    step = work_step(lambda *_: calls.append("work") or CheckResult(True, "Done."), prechecks=prechecks)
+    plan = procedure(step)
+    finished, human = run(plan, journal, pace=replace(QUICK, rollout=GIVE_UP))
+    assert finished.ending is Ending.DONE and calls == [*["first"] * 4, "work"]
+    assert any(isinstance(event, Progress) and event.awaiting == waiting.reason for event in human.events)
+    assert [entry.text("reason") for entry in journal.read(plan.id).entries].count(waiting.reason) == 1
+
+
+def test_refusal_that_does_not_pass_in_time_ends_a_run_that_has_changed_nothing(journal: Journal) -> None:
+    step = work_step(lambda *_: CheckResult(True, ""), prechecks=(lambda _: refuse_for_now("It is stuck."),))
+    finished, _ = run(procedure(step), journal, pace=replace(QUICK, rollout=0.05))
+    assert (finished.ending, finished.code) == (Ending.REFUSED, Refusal.ROLLOUT_RUNNING)

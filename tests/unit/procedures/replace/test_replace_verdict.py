@@ -17,6 +17,7 @@ from etcdtui.model.readings import Reading
 from etcdtui.openshift.machines import MACHINES
 from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.operator.wait import STEADY_RENEWALS
 from etcdtui.procedures.registry import resume
 from etcdtui.procedures.replace.death_evidence import signs_of
 from etcdtui.procedures.replace.judgement import Standing
@@ -94,7 +95,7 @@ def test_a_member_that_the_operator_adds_again_is_not_one_too_many() -> None:
         ),
     )
     assert whole is not None
-    verdict = whole.check(cast(StepContext, world))
+    *_, verdict = (whole.check(cast(StepContext, world)) for _ in range(STEADY_RENEWALS + 2))
     assert verdict.allowed and verdict.reason.startswith("4/4 members healthy"), verdict.reason
 
 

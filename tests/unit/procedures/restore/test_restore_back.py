@@ -20,7 +20,7 @@ from etcdtui.procedures.restore.steps import final_checks as restore_end
 from etcdtui.procedures.restore.steps import rollout as restore_rollout
 from tests.procedures import FakeRunner, FakeWorld
 from tests.support.operated_cluster import OperatedCluster
-from tests.unit.procedures.restore.test_restore_plan import looked, placed, plan, survivors
+from tests.unit.procedures.restore.test_restore_plan import looked, lost, placed, plan, survivors
 from tests.views import NAMES, NOW, endpoint, gone, healthy
 
 
