@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any, cast
 
+from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import ConfigError, Unreachable
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.cluster.probe import Probe
@@ -113,6 +114,10 @@ class FakeWorld:
         self.layout = Layout()
         self.ended: dict[str, CheckResult] = {}  # results of earlier steps, if used as a StepContext
         self.printed: dict[str, str] = {}  # and the output of their commands
+
+    @property
+    def config(self) -> ClusterConfig:
+        return ClusterConfig(self.name)
 
     def view(self) -> ClusterView:
         return self.shown

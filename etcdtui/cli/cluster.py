@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import os
 import sys
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -17,6 +18,8 @@ if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig, Config
     from etcdtui.model.cluster.lock import Lock
     from etcdtui.monitoring import Cluster
+    from etcdtui.monitoring.saved_inventory import Inventory
+    from etcdtui.stores.search import Folders
 
 
 def _configuration(options: argparse.Namespace) -> Config:
@@ -94,8 +97,17 @@ def cluster_config(options: argparse.Namespace) -> ClusterConfig:
     return replace(chosen, read_only=True) if vars(options).get("read_only") else chosen
 
 
-def backup_folders(options: argparse.Namespace) -> tuple[Path, ...]:
+def recall_inventory(config: ClusterConfig) -> Inventory:
+    """What was last seen of the cluster, for commands that do not connect to it."""
+    from etcdtui.config.user import state_directory
+    from etcdtui.monitoring.saved_inventory import path_of, recall
+
+    return recall(path_of(state_directory(), config.inventory_name), config.api_cluster)
+
+
+def backup_folders(options: argparse.Namespace) -> Folders:
     """Local backup folders: of the selected cluster, or else of all."""
+    from etcdtui.cli.backup.shared_folders import list_shared_folders
     from etcdtui.config.user import backups_directory
 
     given = vars(options)
@@ -109,9 +121,10 @@ def backup_folders(options: argparse.Namespace) -> tuple[Path, ...]:
             raise
         clusters = []  # local backups need no cluster
     folders = [cluster.backups.directory for cluster in clusters]
-    folders += [path for cluster in clusters for path in cluster.former_directories if os.path.isdir(path)]
-    if not named:
-        folders += sorted(path for path in backups_directory("").parent.glob("*") if path.is_dir())
+    if named:
+        shared = (each for one in clusters for each in list_shared_folders(one, recall_inventory(one)))
+        return (*dict.fromkeys(folders), *shared)
+    folders += sorted(path for path in backups_directory("").parent.glob("*") if path.is_dir())
     return tuple(dict.fromkeys(folders))
 
 
@@ -124,8 +137,14 @@ def cluster_of(config: ClusterConfig) -> Cluster:
 
     def explain_lock(lock: Lock) -> Lock:
         from etcdtui.procedures.engine import leftover_locks as left
-        from etcdtui.procedures.journal.writer import Journal
+        from etcdtui.procedures.journal.ownership import ClusterJournal
+        from etcdtui.procedures.journal.reader import JournalError
 
-        return left.explain_lock(Journal(state / "journal"), lock)
+        journal = ClusterJournal(state / "journal", config, lambda: None)
+        with suppress(JournalError):
+            run = journal.read(lock.run)
+            if journal.has_former_name(run):  # its lock is on a host of this cluster
+                journal.claim(run)
+        return left.explain_lock(journal, lock)
 
     return Cluster(config, state, explain_lock=explain_lock)

@@ -13,7 +13,7 @@ from etcdtui.cli.cluster import cluster_of, read_configured
 from etcdtui.config.cluster_names import ApiServer, name_cluster
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.config.kube_contexts import find_server, read_contexts
-from etcdtui.config.selection import select_configured, select_context
+from etcdtui.config.selection import select_configured, select_listed_context
 from etcdtui.config.user import configuration_file
 from etcdtui.errors import ConfigError
 from etcdtui.monitoring import Cluster
@@ -83,7 +83,7 @@ class Contexts:
             if not servers[name].host:
                 message = f"The context {clean(name, 80)} names no server."
                 raise ConfigError(message, "Log in again: oc login.")
-            config = select_context(self._kubeconfig, name, configured)
+            config = select_listed_context(self._kubeconfig, name, configured)
             return replace(config, read_only=True) if problem else config
 
         if not (self._first_from_file and any(one.name == self._first.name for one in configured)):

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import argparse
+from contextlib import suppress
 
 from etcdtui.cli.options import Commands, Shared
+from etcdtui.errors import ConfigError
 from etcdtui.terminal_output import fitted
 
 
@@ -20,12 +22,26 @@ def register(commands: Commands, shared: Shared) -> None:
     command.set_defaults(run=_run)
 
 
+def _attribute_runs(options: argparse.Namespace) -> None:
+    """Give the selected cluster the runs under a former name that have the members last seen in it."""
+    from etcdtui.cli.cluster import cluster_config, recall_inventory
+    from etcdtui.config.user import state_directory
+    from etcdtui.procedures.journal.ownership import ClusterJournal
+
+    with suppress(ConfigError):  # the journal also has clusters that can no longer be opened
+        config = cluster_config(options)
+        members = recall_inventory(config).members
+        ClusterJournal(state_directory() / "journal", config, lambda: members).runs()
+
+
 def _run(options: argparse.Namespace) -> int:
     from etcdtui.config.user import state_directory
     from etcdtui.procedures.journal.writer import Journal
     from etcdtui.procedures.reports.run_text import lines
 
     journal = Journal(state_directory() / "journal")
+    if "cluster" in options:
+        _attribute_runs(options)
     column = 0
     for line in lines(journal, options.id, cluster=vars(options).get("cluster"), as_json=options.json):
         if options.json or options.id:

@@ -19,7 +19,6 @@ from etcdtui.text import clean
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
     from etcdtui.procedures.interruptions import Interruption
-    from etcdtui.procedures.journal.reader import RunRecord
 
 SEVERAL = 3
 
@@ -66,11 +65,15 @@ def resume(
     done; 3: several were interrupted."""
     with opened(config) as (_, operations):
         try:
-            if run_id and adopt:
-                operations.adopt(run_id)
+            if run_id and adopt and operations.adopt(run_id) and not operations.may_go_on(run_id):
+                tell(f"etcdtui: {clean(run_id)} is now a run on {clean(config.name)}.", sys.stderr)
+                if as_json:
+                    _list((), config.name, as_json)
+                return GOOD
             interrupted = [operations.interruption(run_id)] if run_id else operations.interrupted()
             if not run_id:
-                _mention_unattributed(operations.unattributed())
+                for unclear in operations.unattributed():
+                    tell(f"etcdtui: {unclear.message}", sys.stderr)
             if len(interrupted) != 1:
                 _list(interrupted, config.name, as_json)
                 return SEVERAL if interrupted else GOOD
@@ -82,15 +85,6 @@ def resume(
         if not as_json:
             tell(clean(f"{chosen.sentence} {chosen.truth}".strip(), 4000))
         return run_to_end(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
-
-
-def _mention_unattributed(runs: Sequence[RunRecord]) -> None:
-    for run in runs:
-        tell(
-            f"etcdtui: “{clean(run.title)}” was interrupted under the former name {clean(run.cluster)}, on "
-            f"this cluster or another one. If it was this one: {name_command('resume', run.id, '--adopt')}",
-            sys.stderr,
-        )
 
 
 def _list(found: Sequence[Interruption], cluster: str, as_json: bool) -> None:

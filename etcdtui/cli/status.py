@@ -61,7 +61,7 @@ def _run(options: argparse.Namespace) -> int:
 
     config = cluster_config(options)
     timeout, longest = options.timeout or PATIENCE, options.timeout or LONGEST
-    if not (config.hosts or config.kubeconfig is not None or _remembered(config.name)):
+    if not (config.hosts or config.kubeconfig is not None or _remembered(config.inventory_name)):
         name = clean(config.name)
         hint = f"Name one of them under [clusters.{name}] in clusters.toml."
         print(f"{name} has neither hosts nor a kubeconfig. {hint}", file=sys.stderr)

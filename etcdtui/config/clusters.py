@@ -14,7 +14,7 @@ from etcdtui.config.cluster_names import (
     name_cluster,
     qualify_name,
 )
-from etcdtui.config.kube_contexts import find_server, list_files, list_former_names
+from etcdtui.config.kube_contexts import find_released_name, find_server, list_files, list_former_names
 from etcdtui.config.stores import backups_of, stores_of
 from etcdtui.config.table import Table, nearest, no_nul, port_of
 from etcdtui.config.text_files import read_text, strange_sign
@@ -27,6 +27,9 @@ from etcdtui.text import reason
 SSH_PORT = 22
 REACHES = ("ssh", "api")
 COLOURS = ("red", "orange", "yellow", "green", "blue", "purple", "grey")
+_DERIVED_FIELDS = frozenset(
+    {"name", "discover", "former_names", "api_cluster", "released_name", "flags_name", "other_directories"}
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,6 +64,10 @@ class ClusterConfig:
     ``former_names``: names under which records of this cluster may lie among those of others.
     ``api_cluster``: the cluster that the API login reaches, if known; hosts that were saved with another one
     are not recalled.
+
+    Only of a cluster that flags open: ``released_name`` is what earlier versions called it by these flags,
+    and ``flags_name`` what they call it apart from its entry in clusters.toml, if it has one.
+    ``other_directories``: where its other routes keep their local backups.
     """
 
     name: str
@@ -77,6 +84,9 @@ class ClusterConfig:
     stores: tuple[StoreConfig, ...] = ()
     former_names: tuple[str, ...] = ()
     api_cluster: str = ""
+    released_name: str = ""
+    flags_name: str = ""
+    other_directories: tuple[Path, ...] = ()
 
     def __post_init__(self) -> None:
         if not self.backups.directory.parts:
@@ -84,10 +94,21 @@ class ClusterConfig:
             object.__setattr__(self, "backups", filled)
 
     @property
+    def inventory_name(self) -> str:
+        """The name of its saved hosts. Those of an entry in clusters.toml need that entry's SSH options."""
+        return self.flags_name or self.name
+
+    @property
     def former_directories(self) -> tuple[Path, ...]:
-        """Local directories that may hold backups of this cluster among those of others."""
-        directories = dict.fromkeys(map(backups_directory, (self.name, *self.former_names)))
-        return tuple(path for path in directories if path != self.backups.directory)
+        """Local directories that may hold backups of this cluster among those of others. Never pruned."""
+        directories = [*map(backups_directory, (self.name, *self.former_names)), *self.other_directories]
+        if self.api_cluster not in ("", UNIDENTIFIED):
+            directories.append(_name_separate_directory(self.api_cluster))
+        return tuple(path for path in dict.fromkeys(directories) if path != self.backups.directory)
+
+
+def _name_separate_directory(name: str) -> Path:
+    return backups_directory(qualify_name(name, name))
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,8 +135,13 @@ def from_kubeconfig(kubeconfig: str | None, context: str | None, **changes: Any)
     The cluster is named after its API server, because the context of every OpenShift is called admin.
     """
     chosen, server = find_server(kubeconfig, context)
+    released_name = find_released_name(kubeconfig, context)
+    backups = BackupsConfig()
     if server.host:
         name = name_cluster(server)
+        if released_name != name and released_name in (context, SHARED_NAME):
+            # Its --keep never reached the directory of that name, which other routes fill.
+            backups = BackupsConfig(_name_separate_directory(name))
         context = chosen  # else `oc config use-context` would switch clusters under this name
     else:
         name = qualify_name(chosen or SHARED_NAME, chosen, *map(os.path.realpath, list_files(kubeconfig)))
@@ -127,6 +153,8 @@ def from_kubeconfig(kubeconfig: str | None, context: str | None, **changes: Any)
         context=context,
         former_names=tuple(former for former in list_former_names(server, chosen) if former != name),
         api_cluster=name if server.identifies_cluster else UNIDENTIFIED,
+        released_name=released_name,
+        backups=backups,
     )
     return Config((replace(cluster, **changes),))
 
@@ -169,7 +197,7 @@ def _separate_backups(cluster: ClusterConfig, configured: list[ClusterConfig]) -
     shared = sum(other.backups.directory == default for other in configured) > 1
     if not shared or cluster.backups.directory != default or default.name == cluster.name:
         return cluster
-    directory = backups_directory(qualify_name(cluster.name, cluster.name))
+    directory = _name_separate_directory(cluster.name)
     return replace(cluster, backups=replace(cluster.backups, directory=directory))
 
 
@@ -179,7 +207,7 @@ def from_ssh(target: str, **changes: Any) -> Config:
     cluster = ClusterConfig(host.name, (host,), discover=True)
     if host.port not in (None, SSH_PORT):  # forwarded ports of one host lead to different clusters
         cluster = ClusterConfig(f"{host.name}_{host.port}", (host,), discover=True, former_names=(host.name,))
-    return Config((replace(cluster, **changes),))
+    return Config((replace(cluster, released_name=host.name, **changes),))
 
 
 def _login(target: str, what: str, layout: Layout) -> Host:
@@ -203,9 +231,7 @@ def _login(target: str, what: str, layout: Layout) -> Host:
 def _cluster(name: str, values: Any, path: Path) -> ClusterConfig:
     header = f"clusters.{name}"
     table = Table(values, path, f"[{header}]")
-    table.allow(
-        {each.name for each in fields(ClusterConfig)} - {"name", "discover", "former_names", "api_cluster"}
-    )
+    table.allow({each.name for each in fields(ClusterConfig)} - _DERIVED_FIELDS)
     ssh = table.table("ssh", f"[{header}.ssh]")
     ssh.allow({each.name for each in fields(SshOptions)})
     layout = _layout(Layout(), table.table("layout", f"[{header}.layout]"))

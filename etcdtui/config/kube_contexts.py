@@ -77,6 +77,13 @@ def list_former_names(server: ApiServer, context: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys(filter(None, (host.removeprefix("api."), *contexts, SHARED_NAME))))
 
 
+def find_released_name(kubeconfig: str | None, context: str | None) -> str:
+    """What earlier versions, which read only the first file, called the cluster of these flags."""
+    files = list_files(kubeconfig)
+    server = find_server(files[0], context)[1] if files else ApiServer()
+    return (urlsplit(server.url).hostname or "").removeprefix("api.") or context or SHARED_NAME
+
+
 @lru_cache(maxsize=16)
 def _parse_yaml(text: str) -> Any:
     """Cached, because many clusters of clusters.toml may name one file."""

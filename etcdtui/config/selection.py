@@ -1,4 +1,4 @@
-"""The configuration with which a cluster is opened: the same by every flag, and by `:ctx`.
+"""The configuration with which a cluster is opened: its name and read_only are the same by every route.
 
 Each function takes all clusters of clusters.toml as ``configured``.
 """
@@ -35,23 +35,39 @@ def select_configured(config: ClusterConfig, configured: Sequence[ClusterConfig]
 def select_context(
     kubeconfig: str | None, context: str | None, configured: Sequence[ClusterConfig]
 ) -> ClusterConfig:
-    """The cluster of clusters.toml that has this context's server, with this login; else one of its own."""
+    """The cluster of these flags, under the name of the cluster of clusters.toml that has its server."""
+    config, known = _match_context(kubeconfig, context, configured)
+    return _name_after(known, config, configured) if known else _keep_apart(config, configured)
+
+
+def select_listed_context(
+    kubeconfig: str | None, context: str, configured: Sequence[ClusterConfig]
+) -> ClusterConfig:
+    """For `:ctx`: the whole cluster of clusters.toml that has this context's server, with this login."""
+    config, known = _match_context(kubeconfig, context, configured)
+    if known is None:
+        return _keep_apart(config, configured)
+    known = replace(
+        known,
+        kubeconfig=config.kubeconfig,
+        context=config.context,
+        read_only=config.read_only,
+        api_cluster=config.api_cluster,
+    )
+    return _add_former_names(known, configured, config.name, *config.former_names)
+
+
+def _match_context(
+    kubeconfig: str | None, context: str | None, configured: Sequence[ClusterConfig]
+) -> tuple[ClusterConfig, ClusterConfig | None]:
+    """The context's own configuration, and the cluster of clusters.toml that is known to be the same."""
     config = clusters.from_kubeconfig(kubeconfig, context).cluster(None)
     _, server = find_server(kubeconfig, config.context)
     same_endpoint = _find_by_endpoint(server, configured)
-    read_only = any(one.read_only for one in same_endpoint)
+    config = replace(config, read_only=any(one.read_only for one in same_endpoint))
     matches = [one for one in same_endpoint if _is_same_cluster(one, server)]
-    if matches:
-        known = next((one for one in matches if one.context == config.context), matches[0])
-        known = replace(
-            known,
-            kubeconfig=config.kubeconfig,
-            context=config.context,
-            read_only=read_only,
-            api_cluster=config.api_cluster,
-        )
-        return _add_former_names(known, configured, config.name, *config.former_names)
-    return _keep_apart(replace(config, read_only=read_only), configured)
+    same_context = [one for one in matches if one.context == config.context]
+    return config, next(iter(same_context or matches), None)
 
 
 def select_host(
@@ -74,9 +90,27 @@ def select_host(
     config = replace(config, read_only=any(one.read_only for one in related), former_names=names)
     if len(owners) != 1 or _contradicts(owners[0], config):
         return _keep_apart(config, configured)
-    owner = select_configured(owners[0], configured)
-    known = replace(config, name=owner.name, colour=owner.colour, backups=owner.backups, stores=owner.stores)
-    return _add_former_names(known, configured, config.name, *owner.former_names)
+    return _name_after(owners[0], config, configured)
+
+
+def _name_after(
+    entry: ClusterConfig, config: ClusterConfig, configured: Sequence[ClusterConfig]
+) -> ClusterConfig:
+    """``config`` with the name and colour of its entry, and nothing else of it.
+
+    Flags are the way past the entry's hosts and SSH options. And a timer that runs with flags must neither
+    prune the entry's backups nor displace them with its own.
+    """
+    config = _keep_apart(config, [one for one in configured if one.name != entry.name])
+    named = replace(
+        config,
+        name=entry.name,
+        colour=entry.colour,
+        flags_name=config.name,
+        other_directories=(entry.backups.directory,),
+    )
+    entry_names = select_configured(entry, configured).former_names
+    return _add_former_names(named, configured, config.name, *entry_names)
 
 
 def _keep_apart(config: ClusterConfig, configured: Sequence[ClusterConfig]) -> ClusterConfig:
@@ -95,9 +129,9 @@ def _keep_apart(config: ClusterConfig, configured: Sequence[ClusterConfig]) -> C
 def _add_former_names(
     config: ClusterConfig, configured: Sequence[ClusterConfig], *names: str
 ) -> ClusterConfig:
-    """Never the name of another cluster of clusters.toml, whose records are its own."""
-    taken = {"", config.name, *(one.name for one in configured)}
-    candidates = dict.fromkeys((*config.former_names, *names, SHARED_NAME))
+    """The records of another cluster of clusters.toml are its own, unless these flags once had its name."""
+    taken = {"", config.name, *(one.name for one in configured if one.name != config.released_name)}
+    candidates = dict.fromkeys((*config.former_names, *names, config.released_name, SHARED_NAME))
     return replace(config, former_names=tuple(name for name in candidates if name not in taken))
 
 

@@ -73,7 +73,7 @@ class Cluster:
         self._places = Places(self._state, self.backup_locations, self.runner, self.layout_of, config.hosts)
         self._objects = ApiWay(config, self._log)
         self._ways = HostWays(config, connect, self._log, self._objects, self._state.view)
-        memory = Memory(path_of(state, config.name), config.api_cluster)
+        memory = Memory(path_of(state, config.inventory_name), config.api_cluster)
         self._watched = WatchList(config, self._state, memory, self._ways, self._places, explain_lock)
         self._selector = self._watched.selector
         # Not in the watch list, whose rounds procedures wait for.

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
+from etcdtui.config.user import backups_directory
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.hints import name_command
 from etcdtui.monitoring import Cluster
 from etcdtui.monitoring.readiness import settled
 from etcdtui.procedures import registry
@@ -18,8 +18,9 @@ from etcdtui.procedures.engine.job_follower import job_of
 from etcdtui.procedures.engine.locks import lift_left
 from etcdtui.procedures.engine.procedure import WARNING, HostCommand, HostJob, Procedure
 from etcdtui.procedures.engine.unfinished_jobs import known_living, parse_job, unended
+from etcdtui.procedures.journal.migration import migrate_parameters
 from etcdtui.procedures.journal.ownership import ClusterJournal
-from etcdtui.procedures.journal.reader import RunRecord
+from etcdtui.procedures.journal.reader import SCHEMA, RunRecord
 from etcdtui.procedures.kinds import refuse_read_only
 from etcdtui.procedures.states import StepState
 from etcdtui.refusals import Refusal
@@ -45,6 +46,15 @@ class Interruption:
     locked: bool = False
 
 
+@dataclass(frozen=True, slots=True)
+class UnclearRun:
+    """An interrupted run under a former name, which may be of another cluster. ``message`` says how to adopt
+    it."""
+
+    id: str
+    message: str
+
+
 class Interruptions:
     """Finds the interrupted runs in the journal."""
 
@@ -56,7 +66,7 @@ class Interruptions:
         """Resumable runs on this cluster, newest first. ``look`` checks the present state on
         their hosts, which may take a while."""
         if look:
-            self._attribute_runs(self.list_unattributed())
+            self._attribute_runs(self._list_unclear())
         runs = self._journal.runs(self._cluster.name)
         found = [run for run in runs if run.resumable or run.half_done]
         return [self._described(run, look=look) for run in found]
@@ -73,7 +83,7 @@ class Interruptions:
             raise NotAllowed(
                 f"{title} was recorded under the name {clean(run.recorded_cluster)}, which other clusters "
                 f"may have had. Nothing shows that it is a run on {self._cluster.name}.",
-                f"If you know that it is: {name_command('resume', run.id, '--adopt')}",
+                f"If you know that it is: {self._journal.name_adoption(run)}",
                 code=Refusal.OTHER_CLUSTER,
             )
         if run.cluster != self._cluster.name:
@@ -102,15 +112,35 @@ class Interruptions:
             )
         return self._described(run)
 
-    def list_unattributed(self) -> Sequence[RunRecord]:
+    def list_unattributed(self) -> Sequence[UnclearRun]:
         """Resumable runs under a former name that may be of this cluster or of another one."""
-        unassigned = (run for run in self._journal.runs() if run.cluster == run.recorded_cluster)
-        return [run for run in unassigned if self._journal.may_own(run) and (run.resumable or run.half_done)]
+        return [
+            UnclearRun(
+                run.id,
+                f"“{clean(run.title)}” was interrupted under the former name {clean(run.cluster)}, on this "
+                f"cluster or another one. If it was this one: {self._journal.name_adoption(run)}",
+            )
+            for run in self._list_unclear()
+        ]
 
-    def adopt(self, run_id: str) -> None:
-        """Assign a run under a former name to this cluster, unless its record names other members."""
-        if self._journal.may_own(self._journal.read(run_id)):
-            self._journal.assign(run_id, self._cluster.name)
+    def _list_unclear(self) -> list[RunRecord]:
+        return [run for run in self._journal.list_unclear() if run.resumable or run.half_done]
+
+    def adopt(self, run_id: str) -> bool:
+        """Assign a run under a former name to this cluster, unless its record names other members. Returns
+        whether it was assigned."""
+        run = self._journal.read(run_id)
+        if not self._journal.may_own(run):
+            return False
+        self._assign(run)
+        return True
+
+    def _assign(self, run: RunRecord) -> None:
+        """A restore and its undo go together: alone, the restore would be offered to be undone again."""
+        from etcdtui.procedures.restore.earlier_runs import list_related
+
+        for each in (*list_related(run, filter(self._journal.may_own, self._journal.runs())), run):
+            self._journal.assign(each.id, self._cluster.name)
 
     def _attribute_runs(self, runs: Sequence[RunRecord]) -> None:
         """Wait for the members, by which the journal knows most runs; look on the hosts for the others."""
@@ -119,7 +149,7 @@ class Interruptions:
         self._cluster.wait(settled, SETTLE_TIMEOUT_SECONDS)
         for run in runs:
             if self._journal.may_own(self._journal.read(run.id)) and self._has_job_here(run):
-                self._journal.assign(run.id, self._cluster.name)
+                self._assign(run)
 
     def _has_job_here(self, run: RunRecord) -> bool:
         """Whether a host of this cluster has the record of the run's last job, whose ID is unique."""
@@ -134,7 +164,7 @@ class Interruptions:
 
     def resume(self, interruption: Interruption) -> Procedure:
         """The procedure to run again. Raises NotAllowed."""
-        procedure = registry.resume(self._journal.read(interruption.id))
+        procedure = registry.resume(_confine_local_rule(self._journal.read(interruption.id)))
         if self._cluster.read_only and procedure.writes:
             raise refuse_read_only(self._cluster.name)
         return procedure
@@ -234,6 +264,18 @@ class Interruptions:
             case "vanished":
                 return f"Its command on {host} is gone without an end: it was killed, or the host restarted."
         return f"Its command never began on {host}."
+
+
+def _confine_local_rule(run: RunRecord) -> RunRecord:
+    """A retention rule that was recorded under a former name is for the directory of that name."""
+    if run.cluster == run.recorded_cluster or run.schema > SCHEMA:
+        return run
+    try:
+        stored = run.parameters if run.schema == SCHEMA else migrate_parameters(run.kind, run.parameters)
+        rules = {"directory": str(backups_directory(run.recorded_cluster)), **stored["rules"]}
+    except (AttributeError, LookupError, TypeError, ValueError):  # no rules, or damaged: resuming says so
+        return run
+    return replace(run, parameters={**stored, "rules": rules}, schema=SCHEMA)
 
 
 def _locked(run: RunRecord) -> bool:

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from etcdtui.procedures.engine.events import Event, StepChanged
     from etcdtui.procedures.engine.handle import Handle
     from etcdtui.procedures.engine.procedure import Procedure
-    from etcdtui.procedures.interruptions import Interruption, Interruptions
+    from etcdtui.procedures.interruptions import Interruption, Interruptions, UnclearRun
     from etcdtui.procedures.planning import PlanRequest
     from etcdtui.procedures.replace.guard_debt import GuardReminder
     from etcdtui.procedures.reports.incident import Incident
@@ -34,12 +34,12 @@ FIRST_LOOK = 10.0  # seconds after the start in which a plan waits for all sourc
 class Operations(RestoreOperations):
     """``state`` is the folder with the journal and exported incidents."""
 
-    _journal: ClusterJournal
-
     def __init__(self, cluster: Cluster, state: Path) -> None:
         self._cluster = cluster
         self._state = state
-        self._journal = ClusterJournal(state / "journal", cluster)
+        self._journal = ClusterJournal(
+            state / "journal", cluster.config, lambda: cluster.view().members.value
+        )
         self._handles: list[Handle] = []
 
     def plan(self, request: PlanRequest, view: ClusterView | None = None) -> Procedure:
@@ -57,6 +57,8 @@ class Operations(RestoreOperations):
         """Reminders of a quorum guard that earlier runs left off, newest first."""
         from etcdtui.procedures.replace import guard_debt
 
+        if guard_debt.owed(self._journal.list_unclear()):
+            self._cluster.wait(settled, FIRST_LOOK)  # the members show whose it is
         return guard_debt.owed(self._journal.runs(self._cluster.name))
 
     def compare_hashes(self) -> Comparison:
@@ -96,13 +98,14 @@ class Operations(RestoreOperations):
         """Raises JournalError if there is no such run, NotAllowed if it cannot be resumed."""
         return self._interruptions.of(run_id)
 
-    def unattributed(self) -> Sequence[RunRecord]:
+    def unattributed(self) -> Sequence[UnclearRun]:
         """Resumable runs under a former name that may be of this cluster or of another one."""
         return self._interruptions.list_unattributed()
 
-    def adopt(self, run_id: str) -> None:
-        """Take the user's word that a run under a former name is of this cluster. Raises JournalError."""
-        self._interruptions.adopt(run_id)
+    def adopt(self, run_id: str) -> bool:
+        """Take the user's word that a run under a former name is of this cluster; returns whether that
+        changed anything. Raises JournalError."""
+        return self._interruptions.adopt(run_id)
 
     def may_go_on(self, run_id: str) -> bool:
         """Whether the run can be resumed or repeated."""

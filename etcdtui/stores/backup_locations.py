@@ -53,6 +53,10 @@ class BackupLocations:
         candidates = (folder / name for folder in (self.folder, *self.former_folders))
         return next(filter(os.path.isdir, candidates), self.folder / name)
 
+    def is_former(self, backup_directory: str) -> bool:
+        """Whether the local directory of a backup lies in one of the former folders."""
+        return Path(backup_directory).parent in self.former_folders
+
     @property
     def rules(self) -> tuple[Rule, ...]:
         """The retention rules of all locations."""

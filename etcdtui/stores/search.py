@@ -29,6 +29,17 @@ MOST: Final = 20_000  # folders that are searched
 
 
 @dataclass(frozen=True, slots=True)
+class SharedFolder:
+    """A folder that may have backups of several clusters. ``accept`` takes the directory of one backup."""
+
+    path: Path
+    accept: Callable[[Path], bool]
+
+
+Folders = Sequence[Path | SharedFolder]
+
+
+@dataclass(frozen=True, slots=True)
 class Found:
     """A backup in ``folder``, or its single ``file`` that was named; ``backup`` is None for a file of another
     name. ``shown``: the folder as the user knows it, which may be in an archive."""
@@ -84,7 +95,7 @@ class Found:
         return None
 
 
-def find(what: str, folders: Callable[[], Sequence[Path]]) -> list[Found]:
+def find(what: str, folders: Callable[[], Folders]) -> list[Found]:
     """The backups at the path ``what``, or those with that stamp in ``folders()``. Archives are not opened.
 
     Raises ConfigError if there is none, NotAllowed (encrypted, too many folders), LocalFault.
@@ -108,9 +119,7 @@ def find(what: str, folders: Callable[[], Sequence[Path]]) -> list[Found]:
         elif what and path.is_dir():
             found = _search(path)
         elif STAMP.fullmatch(what):
-            stamped = (file for folder in folders() for file in sorted(folder.glob(f"[!.]*/*_{what}*")))
-            for place, files in groupby(stamped, lambda file: file.parent):
-                found += _list(place, (file.name for file in files))
+            found = _find_stamp(what, folders())
     if readable := [each for each in found if not each.refusal]:
         return readable if STAMP.fullmatch(what) else found  # of a stamp any copy will do
     if found and (refusal := found[0].refusal):
@@ -122,6 +131,16 @@ def find(what: str, folders: Callable[[], Sequence[Path]]) -> list[Found]:
             "verifies it; on a host, b in its details in the dashboard does.",
         )
     raise none_in(what)
+
+
+def _find_stamp(stamp: str, folders: Folders) -> list[Found]:
+    found: dict[Path, list[Found]] = {}
+    for folder in folders:
+        parent = folder if isinstance(folder, Path) else folder.path
+        for place, files in groupby(sorted(parent.glob(f"[!.]*/*_{stamp}*")), lambda file: file.parent):
+            if place not in found and (isinstance(folder, Path) or folder.accept(place)):
+                found[place] = _list(place, (file.name for file in files))
+    return [each for backups in found.values() for each in backups]
 
 
 def none_in(what: str) -> ConfigError:
@@ -148,7 +167,7 @@ def open_archive(found: Found) -> Iterator[list[Found]]:
 
 
 @contextmanager
-def open_backup(what: str, folders: Callable[[], Sequence[Path]]) -> Iterator[tuple[Found, Path]]:
+def open_backup(what: str, folders: Callable[[], Folders]) -> Iterator[tuple[Found, Path]]:
     """The one backup that ``what`` names, and its snapshot. Raises as ``find`` and ``open_archive``."""
     named = find(what, folders)
     with ExitStack() as archives:

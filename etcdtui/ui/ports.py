@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from etcdtui.monitoring.command_log import CommandRecord
     from etcdtui.procedures.backup.inspect import LiveKeys
     from etcdtui.procedures.engine.procedure import KubernetesApi
+    from etcdtui.procedures.interruptions import UnclearRun
     from etcdtui.procedures.journal.reader import RunRecord
     from etcdtui.procedures.planning import PlanRequest
     from etcdtui.procedures.replace.guard_debt import GuardReminder
@@ -199,6 +200,9 @@ class ProcedurePort(Protocol[Past]):
 
     def interrupted(self) -> Sequence[Past]:
         """Resumable runs to ask about at the start."""
+
+    def unattributed(self) -> Sequence[UnclearRun]:
+        """Resumable runs under a former name that may be of this cluster or of another one."""
 
     def resume(self, run: Past, /) -> Procedure:
         """The procedure that continues the run. Raises NotAllowed."""

@@ -30,6 +30,7 @@ from etcdtui.monitoring.command_log import CommandRecord
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Gate, HostCommand, HostJob, Procedure, Step
+from etcdtui.procedures.interruptions import UnclearRun
 from etcdtui.procedures.journal import report_files
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.planning import PlanRequest
@@ -538,6 +539,7 @@ class FakeProcedures:
     seen: list[SurveyProgress] = field(default_factory=list)  # progress of the survey
     changed: list[str] = field(default_factory=list)
     put_back: RunRecord | None = None
+    unclear: list[UnclearRun] = field(default_factory=list)
 
     def plan(self, request: PlanRequest) -> Procedure:
         self.asked.append(request)
@@ -605,6 +607,9 @@ class FakeProcedures:
 
     def interrupted(self) -> Sequence[FakeInterrupted]:
         return self.earlier
+
+    def unattributed(self) -> Sequence[UnclearRun]:
+        return self.unclear
 
     def resume(self, run: FakeInterrupted) -> Procedure:
         return self.planned

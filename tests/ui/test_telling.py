@@ -17,6 +17,7 @@ from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.model.cluster.key_hashes import HashAnswer, compare
 from etcdtui.model.cluster.platform import Condition
 from etcdtui.procedures.engine.events import Finished
+from etcdtui.procedures.interruptions import UnclearRun
 from etcdtui.procedures.journal.reader import RunRecord, read
 from etcdtui.procedures.journal.writer import JournalError
 from etcdtui.procedures.replace.guard_debt import GuardReminder, GuardRequest
@@ -322,6 +323,16 @@ async def test_what_was_interrupted_comes_back_by_command() -> None:
         it.procedures.earlier = []
         await it.press("colon", *"resume", "enter")
         await it.until(lambda: "No interrupted procedure." in it.text)
+
+
+async def test_unclear_run_is_mentioned_at_the_start_and_on_request() -> None:
+    procedures = fakes.FakeProcedures(unclear=[UnclearRun("prune-3", "etcdtui resume prune-3 --adopt")])
+    async with driven(procedures=procedures) as it:
+        await it.until(lambda: "prune-3 --adopt" in it.text)
+        procedures.unclear = [UnclearRun("prune-4", "etcdtui resume prune-4 --adopt")]
+        await it.press("colon", *"resume", "enter")
+        await it.until(lambda: "prune-4 --adopt" in it.text)
+        assert "No interrupted procedure." not in it.text
 
 
 async def test_nothing_is_resumed_in_read_only_mode() -> None:

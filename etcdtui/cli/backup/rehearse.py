@@ -9,13 +9,13 @@ import os
 import signal
 import sys
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from etcdtui.cli.cluster import backup_folders, cluster_config
+from etcdtui.cli.cluster import backup_folders, cluster_config, recall_inventory
 from etcdtui.cli.options import Commands, Shared, local_path
 from etcdtui.errors import Cancelled, ConfigError, EtcdTuiError
 from etcdtui.model.hints import name_command
@@ -24,7 +24,9 @@ from etcdtui.text import clean, listed
 
 if TYPE_CHECKING:
     from etcdtui.cli.backup import prometheus
+    from etcdtui.model.backups.manifest import Manifest
     from etcdtui.procedures.backup.rehearsal import Rehearsed, Tell
+    from etcdtui.stores.search import Folders, SharedFolder
 
 RESTORED, NOT, COULD_NOT = 0, 1, 2
 LAST = "last"
@@ -62,18 +64,22 @@ def _run(options: argparse.Namespace) -> int:
         )
 
 
-def _places(options: argparse.Namespace) -> tuple[tuple[Path, ...], str]:
+def _places(options: argparse.Namespace) -> tuple[Folders, str]:
     """Local backup folders, and the name of the selected cluster; empty for any."""
+    from etcdtui.cli.backup.shared_folders import list_shared_folders
+
     folders = backup_folders(options)
     try:
-        return folders, cluster_config(options).name
+        config = cluster_config(options)
     except ConfigError:
         return folders, ""
+    own = [folder for folder in folders if isinstance(folder, Path)]
+    return (*own, *list_shared_folders(config, recall_inventory(config))), config.name
 
 
 def rehearse(
     what: str,
-    places: Callable[[], tuple[Sequence[Path], str]],
+    places: Callable[[], tuple[Folders, str]],
     etcd_dir: Path | None,
     metrics: prometheus.MetricsFile,
     *,
@@ -118,7 +124,7 @@ def rehearse(
 
 
 def _snapshots(
-    what: str, places: Callable[[], tuple[Sequence[Path], str]]
+    what: str, places: Callable[[], tuple[Folders, str]]
 ) -> Iterator[tuple[Path, Path, EtcdTuiError | None]]:
     """Each snapshot, its path for people, and why it cannot be read. One from an archive exists until the
     next is taken."""
@@ -134,28 +140,37 @@ def _snapshots(
             yield named.folder / named.file, named.shown / named.file, error
 
 
-def last(folders: Sequence[Path], cluster: str) -> Path:
+def last(folders: Folders, cluster: str) -> Path:
     """The newest reliable backup of ``cluster``, or of any: verified, and not taken with --force."""
+    backups = [(*backup, folder) for folder in folders for backup in _list_reliable(folder)]
+    backups.sort(key=lambda each: (each[0].taken, each[1].name), reverse=True)
+    for manifest, snapshot, folder in backups:
+        if isinstance(folder, Path):
+            if cluster in ("", manifest.cluster):
+                return snapshot
+        elif folder.accept(snapshot.parent):
+            return snapshot
+    searched = [str(folder) for folder in folders if isinstance(folder, Path)]
+    raise ConfigError(
+        f"There is no verified backup{f' of {cluster}' if cluster else ''} on this machine"
+        f"{f', in {listed(searched)}' if searched else ''}.",
+        f"Take one with {name_command('backup')}, or name a file.",
+    )
+
+
+def _list_reliable(folder: Path | SharedFolder) -> Iterator[tuple[Manifest, Path]]:
     from etcdtui.model.backups.host_files import DIRTY
-    from etcdtui.model.backups.manifest import SUFFIX, Manifest
+    from etcdtui.model.backups.manifest import SUFFIX
     from etcdtui.procedures.backup.manifests import read
 
-    proven: list[tuple[Manifest, Path]] = []
-    for path in (path for folder in folders for path in folder.glob(f"*/*{SUFFIX}")):
+    parent = folder if isinstance(folder, Path) else folder.path
+    for path in parent.glob(f"*/*{SUFFIX}"):
         with suppress(EtcdTuiError):
             if (manifest := read(path)) is None:
                 continue
             snapshot = path.with_name(manifest.snapshot.name)
-            ours = manifest.good and cluster in ("", manifest.cluster) and DIRTY not in snapshot.name
-            if ours and os.path.isfile(snapshot):
-                proven.append((manifest, snapshot))
-    if not proven:
-        raise ConfigError(
-            f"There is no verified backup{f' of {cluster}' if cluster else ''} on this machine"
-            f"{f', in {listed([str(folder) for folder in folders])}' if folders else ''}.",
-            f"Take one with {name_command('backup')}, or name a file.",
-        )
-    return max(proven, key=lambda each: (each[0].taken, each[1].name))[1]
+            if manifest.good and DIRTY not in snapshot.name and os.path.isfile(snapshot):
+                yield manifest, snapshot
 
 
 @contextmanager

@@ -6,7 +6,7 @@ import argparse
 import json
 import sys
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from etcdtui.cli.backup import verify_text
 from etcdtui.cli.backup.verify_text import Verified
-from etcdtui.cli.cluster import backup_folders, cluster_config
+from etcdtui.cli.cluster import backup_folders, cluster_config, recall_inventory
 from etcdtui.cli.options import Commands, Shared
 from etcdtui.errors import EtcdTuiError
 from etcdtui.terminal_output import Ticker, draw_bar, fitted, is_terminal
@@ -23,7 +23,7 @@ from etcdtui.text import clean, size
 if TYPE_CHECKING:
     from etcdtui.model.backups.manifest import Manifest
     from etcdtui.model.cluster_version import ClusterVersion
-    from etcdtui.stores.search import Found
+    from etcdtui.stores.search import Folders, Found
 
 GOOD, BAD, COULD_NOT = 0, 1, 2
 EVERY = 0.1  # seconds between progress updates
@@ -66,21 +66,18 @@ def _run(options: argparse.Namespace) -> int:
 
 def _remembered(options: argparse.Namespace) -> tuple[str, ClusterVersion]:
     """Name and remembered cluster ID of the selected cluster; empty if none is configured."""
-    from etcdtui.config.user import state_directory
     from etcdtui.model.cluster_version import ClusterVersion
-    from etcdtui.monitoring.saved_inventory import path_of, recall
 
     try:
         config = cluster_config(options)
     except EtcdTuiError:
         return "", ClusterVersion()
-    saved = recall(path_of(state_directory(), config.name), config.api_cluster)
-    return config.name, ClusterVersion(saved.openshift_id)
+    return config.name, ClusterVersion(recall_inventory(config).openshift_id)
 
 
 def verify(
     what: str,
-    folders: Callable[[], Sequence[Path]],
+    folders: Callable[[], Folders],
     *,
     as_json: bool,
     etcd_hash: bool = False,

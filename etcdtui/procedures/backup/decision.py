@@ -24,15 +24,19 @@ class Retention:
     here: Rule
     hosts: Rule
     stores: Mapping[str, Rule]
+    directory: str = ""  # the local one that ``here`` is for; empty: the configured one
 
     @classmethod
     def of(cls, locations: BackupLocations) -> Retention:
-        return cls(locations.rule, locations.rule_on_hosts, {s.name: s.rule for s in locations.stores})
+        stores = {store.name: store.rule for store in locations.stores}
+        return cls(locations.rule, locations.rule_on_hosts, stores, str(locations.folder))
 
     def apply(self, locations: BackupLocations) -> BackupLocations:
-        """The same locations with these rules; a store without one loses nothing."""
+        """The same locations with these rules. A store without one loses nothing, nor does the local
+        directory of another route, by which the run is resumed."""
         stores = tuple(replace(store, rule=self.stores.get(store.name, Rule())) for store in locations.stores)
-        return replace(locations, stores=stores, rule=self.here, rule_on_hosts=self.hosts)
+        here = self.here if self.directory in ("", str(locations.folder)) else Rule()
+        return replace(locations, stores=stores, rule=here, rule_on_hosts=self.hosts)
 
 
 @dataclass(frozen=True, slots=True)

@@ -80,7 +80,7 @@ def rulings(view: ClusterView, locations: BackupLocations, now: float) -> Mappin
     placed: dict[Location, list[Kept]] = {}
     for backup in view.known_backups:
         for copy in backup.copies:
-            if not _of_others(view, copy):
+            if not _of_others(view, locations, copy):
                 placed.setdefault(copy.place, []).append(_kept(backup, copy, cluster))
     return {
         place: doomed(copies, rule_of(place), now, zone=None)
@@ -89,8 +89,11 @@ def rulings(view: ClusterView, locations: BackupLocations, now: float) -> Mappin
     }
 
 
-def _of_others(view: ClusterView, copy: BackupCopy) -> bool:
-    """Whether it is on a host outside our backup folder: such backups are left to their owners."""
+def _of_others(view: ClusterView, locations: BackupLocations, copy: BackupCopy) -> bool:
+    """Whether it is outside our backup folder, here or on a host. Such backups are left to their owners, and
+    do not count for a rule."""
+    if copy.place.kind is LocationKind.HERE:
+        return locations.is_former(copy.set.directory)
     facts = next(
         (h.facts.value for h in view.hosts if copy.place.is_host and h.name == copy.place.name), None
     )
@@ -145,7 +148,7 @@ def _orphans(view: ClusterView, locations: BackupLocations) -> Iterator[Pruned]:
             continue
         for placed in seen.sets.value or ():
             manifest = placed.manifest
-            ours = _origin(placed, cluster) is Origin.THIS and not _of_others(view, placed)
+            ours = _origin(placed, cluster) is Origin.THIS and not _of_others(view, locations, placed)
             if manifest is None or placed.set.files or not ours:
                 continue
             if manifest.snapshot.name.removesuffix(".db") + SUFFIX == manifest_name(placed.set):

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+import shlex
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from etcdtui.config.clusters import ClusterConfig
 from etcdtui.model.backups.origin import Origin
+from etcdtui.model.hints import name_command, pick
 from etcdtui.model.members import MemberList
-from etcdtui.monitoring import Cluster
-from etcdtui.procedures.journal.reader import SCHEMA, RunRecord
+from etcdtui.procedures.journal.reader import SCHEMA, JournalError, RunRecord
 from etcdtui.procedures.journal.writer import Journal
 
 _ID_FIELDS = frozenset({"cluster_id", "id", "member", "leader", "to"})
@@ -19,35 +22,77 @@ _URL = re.compile(r"https?://(?:\[[0-9a-fA-F:]+\]|[\w.-]+):\d+")
 
 
 class ClusterJournal(Journal):
-    """The journal as one cluster sees it. A run under one of its former names reads as its own if the record
-    names its members."""
+    """The journal as one cluster sees it. A run under one of its former names becomes its own if the record
+    has the ID of a member. That is saved, because a restore changes all IDs."""
 
-    def __init__(self, directory: Path, cluster: Cluster) -> None:
+    def __init__(
+        self, directory: Path, config: ClusterConfig, get_members: Callable[[], MemberList | None]
+    ) -> None:
         super().__init__(directory)
-        self._cluster = cluster
+        self._config = config
+        self._get_members = get_members
 
     def may_own(self, run: RunRecord) -> bool:
         """Whether the run is under a former name, and nothing shows that it is of another cluster."""
         return self.has_former_name(run) and self._identify(run) is not Origin.OTHER
 
     def has_former_name(self, run: RunRecord) -> bool:
-        return run.cluster != self._cluster.name and run.recorded_cluster in self._cluster.config.former_names
+        return run.cluster != self._config.name and run.recorded_cluster in self._config.former_names
+
+    def list_unclear(self) -> list[RunRecord]:
+        """Runs that this cluster may own and that no other one has claimed, newest first."""
+        return [run for run in self.runs() if run.cluster == run.recorded_cluster and self.may_own(run)]
+
+    def claim(self, run: RunRecord) -> None:
+        """Save that the run is of this cluster, by evidence. On a full disk it is found again next time."""
+        with suppress(JournalError):
+            self.assign(run.id, *self.read_assigned(run), self._config.name)
+
+    def name_adoption(self, run: RunRecord) -> str:
+        """The command that adopts the run. The dashboard's hints have no flags, and without them it would
+        go to the default cluster."""
+        config = self._config
+        flags = ["--cluster", config.name]
+        if config.released_name:
+            flags = _list_flags(config)
+        words = ("resume", run.id, "--adopt")
+        return pick(shlex.join(("etcdtui", *flags, *words)), name_command(*words))
 
     def _attribute(self, run: RunRecord) -> RunRecord:
-        run = super()._attribute(run)
+        own = replace(run, cluster=self._config.name)
+        assigned = self.read_assigned(run)
+        if own.cluster in assigned:
+            return own
+        if run.cluster == own.cluster and not (assigned and self._identify(run) is Origin.OTHER):
+            return own
         if self.has_former_name(run) and self._identify(run) is Origin.THIS:
-            return replace(run, cluster=self._cluster.name)
-        return run
+            self.claim(run)
+            return own
+        return super()._attribute(run)
 
     def _identify(self, run: RunRecord) -> Origin:
-        return identify_run(run, self._cluster.view().members.value)
+        return identify_run(run, self._get_members())
+
+
+def _list_flags(config: ClusterConfig) -> list[str]:
+    """The flags that open a cluster without --cluster."""
+    flags = []
+    for host in config.hosts:
+        user = f"{host.user}@" if host.user else ""
+        address = f"[{host.address}]" if ":" in host.address else host.address
+        port = f":{host.port}" if host.port else ""
+        flags += ["--ssh", f"{user}{address}{port}"]
+    if config.kubeconfig:
+        flags += ["--kubeconfig", config.kubeconfig]
+    if config.context:
+        flags += ["--context", config.context]
+    return flags
 
 
 def identify_run(run: RunRecord, members: MemberList | None) -> Origin:
-    """Compare the IDs and URLs in a run's plan with a cluster's members. Host names prove nothing.
+    """Compare the IDs and URLs in a run's plan with a cluster's members. Pure.
 
-    Equal URLs count only where no IDs can be compared: with other IDs, the run is from before a restore or
-    of another cluster with the same addresses. Pure.
+    Only an ID shows that it is this cluster: another one may have the same addresses and host names.
     """
     if members is None or not members.members:
         return Origin.UNKNOWN
@@ -56,19 +101,9 @@ def identify_run(run: RunRecord, members: MemberList | None) -> Origin:
     if live_ids and ids & (live_ids | {members.cluster_id}):
         return Origin.THIS
     live_urls = {url for member in members.members for url in (*member.client_urls, *member.peer_urls)}
-    if urls & live_urls:
-        return Origin.UNKNOWN if ids and live_ids else Origin.THIS
-    if urls and live_urls:
+    if urls and live_urls and urls.isdisjoint(live_urls):
         return Origin.OTHER
-    # The plan of a backup names only a host, but etcdctl prints the endpoint of the snapshot.
-    if not ids and _find_printed_urls(run) & live_urls:
-        return Origin.THIS
     return Origin.UNKNOWN
-
-
-def _find_printed_urls(run: RunRecord) -> set[str]:
-    outputs = (e.text(stream) for e in run.entries if e.kind == "ended" for stream in ("stdout", "stderr"))
-    return {url for output in outputs for url in _URL.findall(output)}
 
 
 def _collect_evidence(run: RunRecord) -> tuple[set[int], set[str]]:

@@ -11,6 +11,7 @@ import fcntl
 import json
 import os
 import re
+import tempfile
 import time
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
@@ -153,24 +154,30 @@ class Journal:
             raise JournalError(f"{path} holds no record of a procedure.", "It may be of another program.")
         return self._attribute(found)
 
-    def assign(self, run: str, cluster: str) -> None:
-        """Note the present name of a run's cluster, beside the record: earlier versions may still read or
+    def assign(self, run: str, *clusters: str) -> None:
+        """Note the present names of a run's cluster, beside the record: earlier versions may still read or
         write that. Raises JournalError."""
         path = self._path(run).with_suffix(_ASSIGNMENT)
         try:
-            descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
+            descriptor, temporary = tempfile.mkstemp(dir=self.directory, prefix=".")
             with open(descriptor, "w", encoding="utf-8") as file:
-                json.dump(cluster, file)
+                json.dump(clusters, file)
+            os.replace(temporary, path)
         except OSError as exc:
             raise _unwritable(path, exc) from exc
 
+    def read_assigned(self, run: RunRecord) -> tuple[str, ...]:
+        """The names that ``assign`` noted. A cluster has several if its routes are not known to be one."""
+        try:
+            names = json.loads(run.path.with_suffix(_ASSIGNMENT).read_bytes())
+        except (OSError, ValueError):
+            return ()
+        return tuple(map(str, names)) if isinstance(names, list) else ()
+
     def _attribute(self, run: RunRecord) -> RunRecord:
         """The run under the present name of its cluster."""
-        try:
-            cluster = json.loads(run.path.with_suffix(_ASSIGNMENT).read_bytes())
-        except (OSError, ValueError):
-            return run
-        return replace(run, cluster=cluster) if isinstance(cluster, str) else run
+        names = self.read_assigned(run)
+        return replace(run, cluster=names[-1]) if names else run
 
     def runs(self, cluster: str | None = None) -> list[RunRecord]:
         """All runs, newest first; unreadable files are skipped."""

@@ -22,7 +22,11 @@ def lines(
     if run_id:
         runs = [journal.read(run_id)]
     else:
-        runs = [run for run in journal.runs() if cluster in (None, run.cluster, run.recorded_cluster)]
+        runs = [
+            run
+            for run in journal.runs()
+            if cluster in (None, run.recorded_cluster, *journal.read_assigned(run))
+        ]
     if not runs and not as_json:
         yield f"The journal in {journal.directory} is empty."
     wide = max([len("CLUSTER"), *(len(clean(run.cluster, 24)) for run in runs)])

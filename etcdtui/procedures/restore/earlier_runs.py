@@ -43,6 +43,15 @@ def newest_to_undo(runs: Iterable[RunRecord]) -> RunRecord | None:
     return next((run for run in restores if to_put_back(run) and _read_stamp(run) not in undone), None)
 
 
+def list_related(run: RunRecord, runs: Iterable[RunRecord]) -> list[RunRecord]:
+    """Those of ``runs`` that undo this restore, or that this undo belongs to."""
+    if run.kind not in KINDS:
+        return []
+    others = (other for other in runs if other.kind in KINDS and other.id != run.id)
+    undo_pairs = (other for other in others if UNDOING in (run.kind, other.kind))
+    return [other for other in undo_pairs if _read_stamp(other) == _read_stamp(run)]
+
+
 def _read_stamp(run: RunRecord) -> str:
     """The stamp names every file that a restore moves, so it ties an undo to its restore."""
     decided = read_decision(run)

@@ -6,9 +6,12 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from etcdtui.errors import NotAllowed
 from etcdtui.monitoring import Cluster
+from etcdtui.procedures.journal.ownership import ClusterJournal
 from etcdtui.procedures.journal.reader import JournalError, RunRecord
-from etcdtui.procedures.journal.writer import Journal
+from etcdtui.refusals import Refusal
+from etcdtui.text import clean
 
 if TYPE_CHECKING:
     from etcdtui.procedures.restore.options import Offer
@@ -23,7 +26,7 @@ class RestoreOperations:
 
     _cluster: Cluster
     _state: Path
-    _journal: Journal
+    _journal: ClusterJournal
 
     def look_for_restore(self, hear: Hear | None = None) -> Survey:
         """Collect all facts for a restore; blocks up to a minute, changes nothing. ``hear`` receives the
@@ -53,10 +56,23 @@ class RestoreOperations:
         return keep(self._state / "plans", stem, text, self._cluster.now(), what="plan", suffix="txt")
 
     def to_put_back(self, run_id: str = "") -> RunRecord | None:
-        """That run, or the newest restore that moved files and was not undone. Raises JournalError."""
+        """That run, or the newest restore that moved files and was not undone. Raises JournalError, and
+        NotAllowed if that restore may be of another cluster."""
         from etcdtui.procedures.restore.earlier_runs import newest_to_undo
 
-        return self._journal.read(run_id) if run_id else newest_to_undo(self._runs())
+        if run_id:
+            return self._journal.read(run_id)
+        runs = [*self._runs(), *self._journal.list_unclear()]
+        newest = newest_to_undo(sorted(runs, key=lambda run: (run.began, run.id), reverse=True))
+        if newest is not None and newest.cluster != self._cluster.name:
+            raise NotAllowed(
+                f"“{clean(newest.title)}” was recorded under the former name {clean(newest.cluster)}, on "
+                "this cluster or another one.",
+                "Adopt it on the cluster that it ran on, then try again. If it was this one: "
+                f"{self._journal.name_adoption(newest)}",
+                code=Refusal.OTHER_CLUSTER,
+            )
+        return newest
 
     def changed_by(self, run_id: str) -> Sequence[str]:
         """The changes of that run with undo commands, line by line; empty if

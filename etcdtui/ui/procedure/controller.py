@@ -23,11 +23,13 @@ from etcdtui.ui.rendering.styled_text import Line, Role
 
 if TYPE_CHECKING:
     from etcdtui.model.findings.finding import Finding
+    from etcdtui.procedures.interruptions import UnclearRun
     from etcdtui.procedures.planning import PlanRequest
     from etcdtui.ui.procedure.screen import ProcedureScreen
 
 
 SOON = 0.3  # seconds after which the user needs feedback to a key
+UNCLEAR_RUN_NOTICE_SECONDS = 30.0  # long enough to copy its command
 
 
 class Control:
@@ -184,7 +186,11 @@ class Control:
             self._wanted = wanted
             self._asking = True
             in_background(
-                self.app, self.procedures.interrupted, self._interrupted, self._not_asked, name="interrupted"
+                self.app,
+                lambda: (self.procedures.interrupted(), self.procedures.unattributed()),
+                lambda found: self._show_interrupted(*found),
+                self._not_asked,
+                name="interrupted",
             )
 
     def ask_before_leaving(self, leave: Callable[[], None]) -> None:
@@ -265,6 +271,12 @@ class Control:
     def _not_asked(self, error: EtcdTuiError) -> None:
         self._asking = False
         self.app.tell(error)
+
+    def _show_interrupted(self, runs: Sequence[Interrupted], unclear: Sequence[UnclearRun]) -> None:
+        for run in unclear:
+            self.app.notify(run.message, severity="warning", timeout=UNCLEAR_RUN_NOTICE_SECONDS, markup=False)
+        self._wanted = self._wanted and not unclear
+        self._interrupted(runs)
 
     def _interrupted(self, runs: Sequence[Interrupted]) -> None:
         self._earlier, self._asking = runs, False

@@ -15,12 +15,10 @@ from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.events import UserAnswer
-from etcdtui.procedures.interruptions import Interruption
-from etcdtui.procedures.journal.reader import RunRecord
+from etcdtui.procedures.interruptions import Interruption, UnclearRun
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Choice, Ending
 from tests.procedures import procedure, run
-from tests.support.records import make_record
 from tests.unit.procedures.engine.test_engine_work import work_step
 
 FIRST = Interruption("backup-1", "“Back up” was interrupted 14 min ago at step 4 of 9.", "It has ended well.")
@@ -36,7 +34,7 @@ class Past:
     def interrupted(self) -> Sequence[Interruption]:
         return self.found
 
-    def unattributed(self) -> Sequence[RunRecord]:
+    def unattributed(self) -> Sequence[UnclearRun]:
         return ()
 
     def interruption(self, run_id: str) -> Interruption:
@@ -101,8 +99,8 @@ def test_run_under_a_former_name_is_mentioned_and_adopted_on_request(
     class FormerPast(Past):
         adopt = adopted.append
 
-        def unattributed(self) -> Sequence[RunRecord]:
-            return [make_record("prune", {}, run_id="prune-3")]
+        def unattributed(self) -> Sequence[UnclearRun]:
+            return [UnclearRun("prune-3", "If it was this one: etcdtui resume prune-3 --adopt")]
 
     assert resume(monkeypatch, FormerPast()) == 0
     assert "resume prune-3 --adopt" in capsys.readouterr().err
@@ -110,3 +108,15 @@ def test_run_under_a_former_name_is_mentioned_and_adopted_on_request(
     assert not adopted
     cli_resume.resume(ClusterConfig("prod"), "prune-3", yes=False, as_json=False, adopt=True)
     assert adopted == ["prune-3"]
+
+
+def test_adopting_a_finished_run_succeeds(monkeypatch: pytest.MonkeyPatch) -> None:
+    class FinishedPast(Past):
+        def adopt(self, run_id: str) -> bool:
+            return True
+
+        def may_go_on(self, run_id: str) -> bool:
+            return False
+
+    assert resume(monkeypatch, FinishedPast(), "restore-1") == 2
+    assert cli_resume.resume(ClusterConfig("prod"), "restore-1", yes=False, as_json=False, adopt=True) == 0

@@ -9,10 +9,12 @@ from pathlib import Path
 import pytest
 import yaml
 
-from etcdtui.cli.cluster import cluster_config
+from etcdtui.cli.backup.backups import _kept_by
+from etcdtui.cli.cluster import cluster_config, cluster_of
 from etcdtui.cli.contexts import Contexts
 from etcdtui.config.clusters import ClusterConfig
-from etcdtui.config.user import state_directory
+from etcdtui.config.user import backups_directory, state_directory
+from etcdtui.model.backups.retention import Rule
 from etcdtui.monitoring.saved_inventory import Inventory, Memory, path_of, remember
 
 PROD, TEST = "https://api.prod.invalid:6443", "https://api.test.invalid:6443"
@@ -193,3 +195,60 @@ def test_hosts_are_not_recalled_for_a_login_that_may_reach_any_cluster(home: Pat
 def test_cluster_flag_still_accepts_the_former_name(home: Path) -> None:
     kubeconfig = write_kubeconfig(home / "a", "admin", "https://192.0.2.1:6443")
     assert select(kubeconfig=kubeconfig, cluster="192.0.2.1") == select(kubeconfig=kubeconfig)
+
+
+RULED = """
+[clusters.live]
+kubeconfig = "{home}/prod"
+hosts = ["m1.invalid:2201"]
+reach = "ssh"
+ssh = {{ user = "kim" }}
+layout = {{ backups = "/srv/backups" }}
+backups = {{ directory = "{home}/kept", keep = {{ daily = 7 }}, keep_on_hosts = {{ last = 5 }} }}
+stores = [{{ name = "nas", kind = "directory", path = "{home}/nas", keep = {{ monthly = 12 }} }}]
+"""
+
+
+@pytest.mark.parametrize("keep", [None, Rule(count=2)])
+def test_flags_prune_nothing_of_a_configured_cluster(home: Path, keep: Rule | None) -> None:
+    configure(home, RULED.format(home=home))
+    routes = {
+        "prod.invalid": select(kubeconfig=str(home / "prod")),
+        "m1.invalid_2201": select(ssh="m1.invalid:2201"),
+    }
+    for directory, selected in routes.items():
+        config = _kept_by(selected, keep)
+        assert (config.name, config.stores, config.backups.keep_on_hosts) == ("live", (), Rule())
+        assert (config.backups.directory, config.backups.keep) == (
+            backups_directory(directory),
+            keep or Rule(),
+        )
+        assert home / "kept" in config.former_directories
+    assert backups_directory("prod.invalid") in select(cluster="live").former_directories
+
+
+def test_context_in_a_later_file_does_not_prune_the_directory_of_another_route(home: Path) -> None:
+    renamed, unchanged = select(context="prod"), select(kubeconfig=str(home / "prod"))
+    assert unchanged.backups.directory == backups_directory("prod.invalid") != renamed.backups.directory
+    assert unchanged.backups.directory in renamed.former_directories
+    assert renamed.backups.directory in unchanged.former_directories
+
+
+def test_flags_reach_the_hosts_as_without_clusters_toml(home: Path) -> None:
+    alone = select(kubeconfig=str(home / "prod"))
+    save_hosts(alone)
+    configure(home, RULED.format(home=home))
+    remember(path_of(state_directory(), "live"), Inventory((("tunnel", "m1.invalid"),)))
+    config = select(kubeconfig=str(home / "prod"))
+    for option in ("hosts", "discover", "reach", "ssh", "layout"):
+        assert getattr(config, option) == getattr(alone, option)
+    assert cluster_of(config)._watched._memory.recall().hosts == (("master-0", "192.0.2.1"),)
+    assert switch_to("prod").reach == "ssh"
+
+
+def test_name_that_a_configured_cluster_has_stays_a_former_name_of_the_flags(home: Path) -> None:
+    configure(home, '[clusters."prod.invalid"]\nhosts = ["m1.invalid"]\n[clusters.test]\n')
+    config = select(kubeconfig=str(home / "prod"), cluster="prod.invalid")
+    assert config.name != "prod.invalid" and "prod.invalid" in config.former_names
+    assert backups_directory("prod.invalid") in config.former_directories
+    assert select(context="test", cluster="test").name == "test.invalid"

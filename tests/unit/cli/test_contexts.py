@@ -103,7 +103,7 @@ def test_context_gets_another_name_if_a_configured_cluster_has_its_own(home: Pat
     configure(home, '[clusters."two.invalid"]\nhosts = ["a.invalid"]\n')
     contexts = start()
     configured, context = switch(contexts, "two.invalid"), switch(contexts, "two")
-    assert context.name != configured.name and configured.name not in context.former_names
+    assert context.name != configured.name and configured.name in context.former_names
     assert context.backups.directory != configured.backups.directory and not context.hosts
 
 

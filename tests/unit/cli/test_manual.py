@@ -182,7 +182,8 @@ def test_options_of_the_configuration_are_those_there_are() -> None:
     assert options <= known
     missing = {
         name
-        for name in known - {"discover", "former_names", "api_cluster"}
+        for name in known
+        - {"discover", "former_names", "api_cluster", "released_name", "flags_name", "other_directories"}
         if not re.search(rf"\b{name}\b", told)
     }
     assert not missing

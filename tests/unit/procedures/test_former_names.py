@@ -7,10 +7,15 @@ from types import SimpleNamespace
 
 import pytest
 
+from etcdtui.cli import main as cli
+from etcdtui.cli.cluster import cluster_of
 from etcdtui.config.clusters import ClusterConfig
+from etcdtui.config.user import state_directory
 from etcdtui.errors import NotAllowed
+from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.members import MemberList
 from etcdtui.model.readings import Reading
+from etcdtui.monitoring.saved_inventory import Inventory, path_of, remember
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.reports.run_text import lines
 from etcdtui.procedures.service import Operations
@@ -18,6 +23,7 @@ from etcdtui.refusals import Refusal
 from etcdtui.remote import jobs
 from etcdtui.remote.jobs import Job
 from etcdtui.remote.local import LocalRunner
+from etcdtui.stores.backup_locations import BackupLocations
 from tests.support.records import read_released_headers
 from tests.views import healthy
 from tests.waiting import GIVE_UP
@@ -52,8 +58,10 @@ def open_cluster(state, name, members, former_names=("cluster",), runner=None):
 
 
 def write_run(state, header, *entries):
-    (state / "journal").mkdir()
+    (state / "journal").mkdir(parents=True, exist_ok=True)
     text = json.dumps(header).replace('"prod"', '"cluster"').replace('\\"prod\\"', '\\"cluster\\"')
+    for number in (1, 2, 3):  # some records name the members' hosts instead
+        text = text.replace(f"https://masternode{number}:", f"https://192.168.50.{9 + number}:")
     (state / "journal" / f"{header['id']}.jsonl").write_text("\n".join([text, *map(json.dumps, entries)]))
     return header["id"]
 
@@ -69,19 +77,12 @@ def assert_refused(operations, run_id):
     assert refusal.value.code is Refusal.OTHER_CLUSTER
 
 
-@pytest.mark.parametrize("kind", ["restore", "replace", "repair", "defragment", "nospace", "leadership"])
+@pytest.mark.parametrize("kind", ["replace", "repair", "defragment", "nospace", "leadership"])
 def test_run_that_names_members_is_offered_only_on_their_cluster(kind, tmp_path):
     run_id = write_run(tmp_path, find_header(kind))
-    assert [run.id for run in open_cluster(tmp_path, "prod", OWN).interrupted()] == [run_id]
-    assert_refused(open_cluster(tmp_path, "test", move_members(ids=True, addresses=True)), run_id)
     assert_refused(open_cluster(tmp_path, "prod", None), run_id)
     assert_refused(open_cluster(tmp_path, "prod", OWN, former_names=()), run_id)
-
-
-def test_backup_is_known_by_the_endpoint_that_its_script_printed(tmp_path):
-    stderr = json.dumps({"msg": "fetching snapshot", "endpoint": OWN.members[1].client_urls[0]})
-    ended = {"at": 1.0, "kind": "ended", "step": "take", "status": 0, "stderr": stderr}
-    run_id = write_run(tmp_path, find_header("backup"), ended)
+    assert_refused(open_cluster(tmp_path, "test", move_members(ids=True, addresses=True)), run_id)
     assert [run.id for run in open_cluster(tmp_path, "prod", OWN).interrupted()] == [run_id]
     assert_refused(open_cluster(tmp_path, "test", move_members(ids=True, addresses=True)), run_id)
 
@@ -129,4 +130,99 @@ def test_released_run_resumes_with_its_steps_under_the_present_name(header, tmp_
     operations = open_cluster(tmp_path, "prod.invalid", None)
     operations.adopt(run_id)
     procedure = operations.resume(operations.interruption(run_id))
-    assert [step.key for step in procedure.steps] == [step["key"] for step in header["steps"]]
+    recorded = [step["key"] for step in header["steps"]]
+    assert [
+        step.key for step in procedure.steps if step.key in recorded or not step.added_on_resume
+    ] == recorded
+
+
+def write_finished_run(state, header):
+    entries = []
+    for step in header["steps"]:
+        entries.append(
+            {"at": 1.0, "kind": "command", "step": step["key"], "host": step["host"], "argv": ["true"]}
+        )
+        entries.append({"at": 1.0, "kind": "state", "step": step["key"], "state": "done"})
+    return write_run(state, header, *entries, {"at": 2.0, "kind": "finished", "ending": "done"})
+
+
+@pytest.mark.parametrize("kind", ["restore", "quorum-restore", "restore-undone", "backup"])
+def test_equal_addresses_alone_leave_a_run_unclear(kind, tmp_path):
+    stderr = json.dumps({"msg": "fetching snapshot", "endpoint": OWN.members[1].client_urls[0]})
+    ended = {"at": 1.0, "kind": "ended", "step": "take", "status": 0, "stderr": stderr}
+    run_id = write_run(tmp_path, find_header(kind), ended)
+    twin = open_cluster(tmp_path, "twin", move_members(ids=True, addresses=False))
+    assert_refused(twin, run_id)
+    assert [run.id for run in twin.unattributed()] == [run_id]
+
+
+def test_equal_addresses_leave_a_run_unclear_while_no_member_id_is_known(tmp_path):
+    run_id = write_run(tmp_path, find_header("replace"))
+    supposed = MemberList(0, tuple(replace(member, listed=False) for member in OWN.members))
+    assert_refused(open_cluster(tmp_path, "twin", supposed), run_id)
+
+
+def test_finished_restore_can_be_undone_once_it_is_adopted(tmp_path):
+    run_id = write_finished_run(tmp_path, find_header("restore"))
+    prod = open_cluster(tmp_path, "prod", OWN)
+    with pytest.raises(NotAllowed) as refusal:
+        prod.to_put_back()
+    assert refusal.value.code is Refusal.OTHER_CLUSTER
+    assert f"--cluster prod resume {run_id} --adopt" in refusal.value.hint
+    assert prod.adopt(run_id)
+    assert prod.to_put_back().id == run_id
+    assert open_cluster(tmp_path, "twin", OWN).to_put_back() is None
+
+
+def test_restore_is_adopted_with_its_undo(tmp_path):
+    run_id = write_finished_run(tmp_path, find_header("restore"))
+    write_finished_run(tmp_path, find_header("restore-undone"))
+    prod = open_cluster(tmp_path, "prod", OWN)
+    prod.adopt(run_id)
+    assert len(prod.runs()) == 2 and prod.to_put_back() is None
+
+
+def test_run_known_by_member_ids_stays_when_the_ids_change(tmp_path):
+    run_id = write_run(tmp_path, find_header("replace"))
+    for name in ("prod", "alias"):
+        assert open_cluster(tmp_path, name, OWN).runs()
+    for name in ("prod", "alias"):
+        restored = open_cluster(tmp_path, name, move_members(ids=True, addresses=False))
+        assert [run.id for run in restored.interrupted()] == [run_id]
+        assert list(lines(Journal(tmp_path / "journal"), None, cluster=name, as_json=True))
+
+
+def test_cluster_that_still_has_the_recorded_name_keeps_a_run_unless_it_names_others(tmp_path):
+    write_run(tmp_path, find_header("replace"))
+    assert open_cluster(tmp_path, "prod", OWN).runs()
+    assert open_cluster(tmp_path, "cluster", None, former_names=()).runs()
+    assert not open_cluster(tmp_path, "cluster", move_members(ids=True, addresses=True), ()).runs()
+
+
+def test_lock_on_a_host_attributes_its_run(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    run_id = write_run(state_directory(), find_header("restore"))
+    cluster = cluster_of(ClusterConfig("prod", former_names=("cluster",)))
+    cluster._watched._explain_lock(Lock(run_id, "kim@laptop", "Restore", "cluster", 1.0, 1.0))
+    assert [run.id for run in Journal().runs("prod")] == [run_id]
+
+
+def test_journal_command_attributes_runs_by_the_saved_members(tmp_path, monkeypatch, capsys):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    run_id = write_run(state_directory(), find_header("replace"))
+    (tmp_path / "clusters.toml").write_text("[clusters.prod]")
+    remember(path_of(state_directory(), "prod"), Inventory(members=OWN))
+    assert (
+        cli.main(["journal", "--json", "--config", str(tmp_path / "clusters.toml"), "--cluster", "prod"]) == 0
+    )
+    assert run_id in capsys.readouterr().out
+
+
+def test_rule_recorded_under_a_former_name_does_not_prune_the_present_directory(tmp_path):
+    header = find_header("prune")
+    rules = json.dumps({"here": "last=2", "hosts": "", "stores": {}})
+    run_id = write_run(tmp_path, header | {"parameters": {"rules": rules}})
+    prod = open_cluster(tmp_path, "prod", OWN)
+    prod.adopt(run_id)
+    recorded = prod.resume(prod.interruption(run_id)).decided.rules
+    assert recorded.here.count == 2 and recorded.apply(BackupLocations("prod", tmp_path)).rule.empty

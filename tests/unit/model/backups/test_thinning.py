@@ -490,3 +490,22 @@ def test_the_record_of_a_failed_rehearsal_is_not_pruned(tmp_path: Path) -> None:
     view = world.view()
     assert removable_backups(view, world.backup_locations, NOW)
     assert removable_backups(failed_its_rehearsal(view, STAMPS[1]), world.backup_locations, NOW) == ()
+
+
+def test_copies_in_a_former_directory_stay_and_displace_none(tmp_path: Path) -> None:
+    world = World(tmp_path, here=Rule(count=2))
+    world.fill(STAMPS)
+    former = world.here / "former"  # the fake lists all below its local directory
+    former.mkdir()
+    for stamp in (STAMPS[0], STAMPS[4]):
+        (world.here / f"{stamp}-m2").rename(former / f"{stamp}-m2")
+    (former / "orphan").mkdir()
+    (former / "orphan" / f"snapshot_2026-09-01_020000{SUFFIX}").write_text("{}")
+    locations = replace(world.backup_locations, former_folders=(former,))
+    assert [each.placed.set.stamp for each in removable_backups(world.view(), locations, NOW)] == [STAMPS[3]]
+
+
+def test_recorded_rule_prunes_no_other_local_directory(world: World, tmp_path: Path) -> None:
+    recorded = rebuild_from_record(prune.plan(world.view(), world.backup_locations, procedure_id="prune-1"))
+    assert recorded.decided.rules.apply(world.backup_locations).rule == Rule(count=3)
+    assert recorded.decided.rules.apply(replace(world.backup_locations, folder=tmp_path)).rule.empty

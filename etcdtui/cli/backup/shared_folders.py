@@ -1,0 +1,52 @@
+"""Which backups in a cluster's former directories are its own, judged without a connection."""
+
+from __future__ import annotations
+
+import sys
+from contextlib import suppress
+from pathlib import Path
+
+from etcdtui.config.clusters import ClusterConfig
+from etcdtui.config.user import backups_directory
+from etcdtui.errors import EtcdTuiError
+from etcdtui.model.backups.manifest import SUFFIX, Manifest
+from etcdtui.model.backups.origin import RunningCluster, identify
+from etcdtui.model.cluster_version import ClusterVersion
+from etcdtui.monitoring.saved_inventory import Inventory
+from etcdtui.procedures.backup import manifests
+from etcdtui.stores.search import SharedFolder
+from etcdtui.terminal_output import tell
+from etcdtui.text import clean
+
+
+def list_shared_folders(config: ClusterConfig, saved: Inventory) -> list[SharedFolder]:
+    """The directories with backups under other names. They are compared with the members last seen."""
+    members = saved.members.members if saved.members else ()
+    cluster = RunningCluster(config.name, members, ClusterVersion(saved.openshift_id))
+    released_directory = backups_directory(config.released_name) if config.released_name else None
+
+    def accept(backup: Path) -> bool:
+        manifest = _read_manifest(backup)
+        foreign = identify(manifest, cluster).foreign
+        if foreign is not None:
+            return not foreign
+        if backup.parent == config.backups.directory or (manifest and manifest.cluster == config.name):
+            return True
+        if backup.parent != released_directory:
+            return False
+        # These flags have always read it, so timers go on working.
+        warning = f"{backup} is under a former name, and may not be a backup of {config.name}."
+        tell(f"etcdtui: {clean(warning, 4000)}", sys.stderr)
+        return True
+
+    directories = list(config.former_directories)
+    if config.flags_name:  # its earlier manifests have that name
+        directories.append(config.backups.directory)
+    return [SharedFolder(directory, accept) for directory in directories]
+
+
+def _read_manifest(backup: Path) -> Manifest | None:
+    for path in sorted(backup.glob(f"*{SUFFIX}")):
+        with suppress(EtcdTuiError):
+            return manifests.read(path)
+    return None
