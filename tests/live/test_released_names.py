@@ -96,7 +96,8 @@ def test_records_under_the_shared_name_go_only_to_their_cluster(released, use_co
     assert json.loads(run(ROOT, "resume", interrupted.id)[1])["code"] == "other-cluster"
 
     use_context("lab")
-    code, output = run(ROOT, "resume", "--yes")
+    # A backup names no member ID, and the record of its job is deleted once that has ended.
+    code, output = run(ROOT, "resume", interrupted.id, "--adopt", "--yes")
     assert (code, journal.read(interrupted.id).ending) == (0, Ending.DONE), output
     newer, older = json.loads(run(ROOT, "backups")[1])["backups"]
     assert newer["off_cluster"] and older["off_cluster"]
