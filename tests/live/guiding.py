@@ -137,14 +137,14 @@ def plan_of(watch: Watched, operations: Operations, *ids: int) -> Procedure:
 
 
 def plan_on_fresh_data(cluster: Cluster, operations: Operations, request: ReplaceRequest) -> Procedure:
-    """Refresh and plan until the data is not refused as stale. Raises any other refusal."""
+    """Refresh and plan until no source is refused as stale or lagging. Raises any other refusal."""
     refusals: list[NotAllowed] = []
 
     def try_to_plan() -> Procedure | None:
         try:
             return operations.plan(request, cluster.look_again(GIVE_UP))
         except NotAllowed as refusal:
-            if refusal.code is not Refusal.STALE_DATA:
+            if refusal.code not in (Refusal.STALE_DATA, Refusal.OPERATOR_LAGGING):
                 raise
             refusals.append(refusal)
             return None
