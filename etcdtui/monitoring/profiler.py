@@ -219,6 +219,7 @@ def _read_load(cluster: ProbedCluster, row: MemberHealth, clock: Callable[[], fl
         raise script_failed(name, done.status, done.err())
     load, ranges = parse_load(done.stdout, name)
     if is_exec(layout.sudo):
+        load = replace(load, others=())  # a container sees only its own processes
         with contextlib.suppress(EtcdTuiError):
             path = f"{PODS}/{pod_on(row.host.node or name)}/log"
             ranges = parse_slow_ranges(
