@@ -128,7 +128,7 @@ def _quote_conditions(resource: Mapping[str, Any]) -> str:
         c for c in parse_conditions(dict(resource)) if c.type.endswith("Degraded") and c.status == "True"
     ]
     blocking = [condition for condition in degraded if condition.type.startswith(_BLOCKING)]
-    shown = (blocking or degraded)[:MAX_CONDITIONS_SHOWN]
+    shown = blocking[:MAX_CONDITIONS_SHOWN] or degraded[:1]
     return _join(
         *(f"The operator reports {clean(c.type, 60)}: {clean(c.message, 150).rstrip('.')}." for c in shown)
     )
