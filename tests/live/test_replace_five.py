@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import NotAllowed
+from etcdtui.model.cluster.health import judge
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.replace.plan import ReplaceRequest
 from etcdtui.procedures.service import Operations
@@ -40,7 +41,7 @@ def test_two_of_five(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         counts: list[int] = []
 
         def count() -> None:
-            counts.append(watch.look().health.quorum.voters)
+            counts.append(judge(watch.cluster.look_again(GIVE_UP)).quorum.voters)
             with pytest.raises(NotAllowed, match="One at a time"):
                 operations.plan(ReplaceRequest(second), watch.look().view)
 
