@@ -189,11 +189,12 @@ def test_a_restore_on_one_host_grows_to_three(old: LabClient) -> None:
     for node in (first, *others):
         assert old.etcdctl(node, "get before --print-value-only") == "yes\n"
     apiservers = "/apis/operator.openshift.io/v1/kubeapiservers/cluster"
-    said = old.condition("StaticPodsAvailable", apiservers)["message"]
-    assert said == "1 nodes are active; 3 nodes are at revision 9", "nobody has started them on the others"
+    summary = "/apis/config.openshift.io/v1/clusteroperators/kube-apiserver"
+    assert old.condition("Degraded", summary)["status"] == "True", "nobody has started them on the others"
     old.patch(apiservers, {"forceRedeploymentReason": "recovery-1"})
     wanted = "3 nodes are active; 3 nodes are at revision 10"
     until(lambda: old.condition("StaticPodsAvailable", apiservers)["message"] == wanted)
+    assert old.condition("Degraded", summary)["status"] == "False"
 
 
 def put_aside(lab: LabClient, node: str) -> None:
