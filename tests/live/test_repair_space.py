@@ -157,6 +157,7 @@ def test_a_killed_defragmentation_is_gone_on_with(
     cluster.until(lambda s: all(free(row) for row in s.health.members))
     killed(cluster.lab, "defrag", "--yes")
     assert "was interrupted" in resumed(cluster.lab)
+    cluster.cluster.look_again(GIVE_UP)  # another process did the work: the sizes may be from before
     after = cluster.healthy()
     assert not any(free(row) for row in after.health.members)
 

@@ -37,7 +37,7 @@ def back(place: Place) -> Procedure:
 
 
 def before_anything_stops(place: Place, back: Procedure) -> CheckResult:
-    return back.steps[0].prechecks[-1](place.context)
+    return back.step("begin").prechecks[-1](place.context)
 
 
 def test_nothing_is_stopped_where_the_old_data_was_deleted(place: Place, back: Procedure) -> None:

@@ -118,9 +118,9 @@ def test_nothing_is_put_back_while_anything_runs(place: Place) -> None:
     assert not verdict.allowed and "is still on masternode1" in verdict.reason
 
 
-def test_the_first_step_wants_the_cluster_named_and_nothing_is_deleted(place: Place) -> None:
+def test_the_first_gate_wants_the_cluster_named_and_nothing_is_deleted(place: Place) -> None:
     made = undo(place, ["stop etcd masternode2", "restore"])
-    gate = made.steps[0].gate
+    gate = made.step("begin").gate
     assert gate.kind is GateKind.PHRASE and gate.phrase == "put prod back"
     assert all("rm" not in step.argv for step in made.steps) and made.locks
     again = rebuild_from_record(made)
