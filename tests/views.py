@@ -6,7 +6,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.model.backups.host_files import FoundFile
-from etcdtui.model.cluster.latency import LatencySeries, ReadTimes
+from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.platform import (
     ApiFacts,
     DiskSpace,

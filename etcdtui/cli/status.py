@@ -54,7 +54,7 @@ def _remembered(cluster: str) -> bool:
 def _run(options: argparse.Namespace) -> int:
     from etcdtui.cli.status_text import as_json, as_lines
     from etcdtui.model.cluster.health import Level, judge
-    from etcdtui.model.cluster.slowness import is_slow_cluster
+    from etcdtui.model.cluster.measurements.slowness import is_slow_cluster
     from etcdtui.model.findings.all_rules import find
     from etcdtui.monitoring.diagnoses import diagnose_members
     from etcdtui.monitoring.readiness import DOUBT, MEASURE, is_confirmed, is_measured, places_listed

@@ -13,7 +13,7 @@ from etcdtui.etcd import json_shapes
 from etcdtui.etcd.http1 import Request
 from etcdtui.etcd.log_signatures import WINDOW, parse_time
 from etcdtui.model.backups.contents import key_name
-from etcdtui.model.cluster.profile import Resource, SlowRange, WriteSample
+from etcdtui.model.cluster.measurements.profile import Resource, SlowRange, WriteSample
 from etcdtui.text import clean
 
 WATCH_ALL: Final = Request("POST", "/v3/watch", b'{"create_request":{"key":"AA==","range_end":"AA=="}}')

@@ -12,7 +12,7 @@ from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import ConfigError, HostKeyUnknown
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.cluster.lock import Lock
-from etcdtui.model.cluster.profile import PROFILE_SHARED
+from etcdtui.model.cluster.measurements.profile import PROFILE_SHARED
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState

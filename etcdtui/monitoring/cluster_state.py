@@ -13,11 +13,11 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationView
-from etcdtui.model.cluster.history import History
+from etcdtui.model.cluster.measurements.history import History
+from etcdtui.model.cluster.measurements.profile import Audit, Profile
+from etcdtui.model.cluster.measurements.recorded import Recorded
 from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.cluster.probe import Probe
-from etcdtui.model.cluster.profile import Audit, Profile
-from etcdtui.model.cluster.recorded import Recorded
 from etcdtui.model.cluster.view import BACKUP_AGE, ClusterView, EndpointView, HostView
 from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.model.members import MemberList

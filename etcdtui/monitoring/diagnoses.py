@@ -10,9 +10,9 @@ from dataclasses import replace
 from typing import Protocol
 
 from etcdtui.errors import EtcdTuiError
+from etcdtui.model.cluster.measurements.slowness import is_slow_cluster
 from etcdtui.model.cluster.member_state import MemberState, member_rows
 from etcdtui.model.cluster.probe import Probe
-from etcdtui.model.cluster.slowness import is_slow_cluster
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.readiness import hosts_read

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from etcdtui.model.cluster.history import FAILED, Figure, History
+from etcdtui.model.cluster.measurements.history import FAILED, Figure, History
 from etcdtui.model.cluster.view import EndpointView, Transport
 from etcdtui.model.members import MemberList
 from etcdtui.model.problems import Fault

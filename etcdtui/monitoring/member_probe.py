@@ -15,9 +15,9 @@ from typing import Any, Protocol
 from urllib.parse import urlsplit
 
 from etcdtui.errors import EtcdTuiError, NotFound, UnexpectedOutput
+from etcdtui.model.cluster.measurements.slowness import is_slow_cluster, may_run
 from etcdtui.model.cluster.member_state import member_rows
 from etcdtui.model.cluster.probe import ContainerSeen, HostSeen, Port, Probe, Try
-from etcdtui.model.cluster.slowness import is_slow_cluster, may_run
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.report import settled
 from etcdtui.model.members import Member

@@ -18,8 +18,7 @@ from etcdtui.etcd import gateway_api
 from etcdtui.etcd.client_load import WATCH_ALL, parse_slow_ranges, sample_writes
 from etcdtui.etcd.http1 import Request
 from etcdtui.etcd.metrics import Scrape, between, scrape
-from etcdtui.model.cluster.member_state import MemberHealth, member_rows
-from etcdtui.model.cluster.profile import (
+from etcdtui.model.cluster.measurements.profile import (
     Audit,
     HostLoad,
     Link,
@@ -28,7 +27,8 @@ from etcdtui.model.cluster.profile import (
     SlowRange,
     WriteSample,
 )
-from etcdtui.model.cluster.slowness import LOOP, PROMPT, may_run, writes_much
+from etcdtui.model.cluster.measurements.slowness import LOOP, PROMPT, may_run, writes_much
+from etcdtui.model.cluster.member_state import MemberHealth, member_rows
 from etcdtui.model.members import DiskMetrics
 from etcdtui.monitoring.gateway_connection import open_pipe
 from etcdtui.monitoring.hosts.query_host import QueryHost

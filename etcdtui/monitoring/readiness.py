@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from etcdtui.model.cluster.measurements.slowness import ENOUGH, is_suspect
 from etcdtui.model.cluster.member_state import MemberState, member_rows
 from etcdtui.model.cluster.reach import Reach
-from etcdtui.model.cluster.slowness import ENOUGH, is_suspect
 from etcdtui.model.cluster.view import ClusterView, Transport
 from etcdtui.model.problems import Fault
 from etcdtui.model.readings import Reading

@@ -14,8 +14,8 @@ import msgspec
 
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.etcd.metrics import COMMIT, FSYNC, HANDLED, LEADER_CHANGES, PEER
-from etcdtui.model.cluster.history import Event, Figure, Point, Series
-from etcdtui.model.cluster.recorded import STEPS, FiringAlert
+from etcdtui.model.cluster.measurements.history import Event, Figure, Point, Series
+from etcdtui.model.cluster.measurements.recorded import STEPS, FiringAlert
 from etcdtui.text import clean
 
 NAMESPACE, CONTAINER = "openshift-monitoring", "prometheus"

@@ -10,8 +10,8 @@ import yaml
 
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.model.cluster.health import judge
-from etcdtui.model.cluster.history import Figure, History
-from etcdtui.model.cluster.recorded import HOUR, STEPS
+from etcdtui.model.cluster.measurements.history import Figure, History
+from etcdtui.model.cluster.measurements.recorded import HOUR, STEPS
 from etcdtui.model.findings.all_rules import find
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.problems import Fault

@@ -8,7 +8,7 @@ from typing import Any
 from etcdtui.errors import NotFound, Unreachable
 from etcdtui.etcd.log_signatures import recognise
 from etcdtui.model.advice.surviving_data import Position
-from etcdtui.model.cluster.latency import LatencySeries
+from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.platform import (
     OPERATORS,
     DiskSpace,

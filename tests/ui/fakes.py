@@ -10,7 +10,7 @@ from pathlib import Path
 from etcdtui.errors import EtcdTuiError, HostKeyUnknown, NotAllowed
 from etcdtui.model.backups.host_files import FoundFile
 from etcdtui.model.cluster.key_hashes import Comparison, compare
-from etcdtui.model.cluster.latency import LatencySeries, ReadTimes
+from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.platform import (
     ApiFacts,
     Certificate,

@@ -9,10 +9,10 @@ import pytest
 from driving import driven
 from frames import assert_frame
 
-from etcdtui.model.cluster.figures import TITLES
 from etcdtui.model.cluster.health import judge
-from etcdtui.model.cluster.history import FAILED, Event, Figure, History, Series
-from etcdtui.model.cluster.recorded import HOUR, STEPS, FiringAlert, Recorded
+from etcdtui.model.cluster.measurements.figures import TITLES
+from etcdtui.model.cluster.measurements.history import FAILED, Event, Figure, History, Series
+from etcdtui.model.cluster.measurements.recorded import HOUR, STEPS, FiringAlert, Recorded
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading

@@ -12,7 +12,7 @@ from rich.cells import cell_len
 
 from etcdtui.model.cluster.health import Level, MemberState
 from etcdtui.model.cluster.key_hashes import Sameness
-from etcdtui.model.cluster.latency import LatencySeries
+from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.diagnosis.causes import Advice, Sure
 from etcdtui.model.diagnosis.layers import Outcome
 from etcdtui.model.findings.finding import Severity

@@ -68,7 +68,7 @@ def test_logged_exception_fails_the_test_unless_it_is_marked(pytester, run_pytes
 SLOW_CLUSTER = """
 import subprocess, sys
 from etcdtui.model.cluster.health import judge
-from etcdtui.model.cluster.latency import LatencySeries
+from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.findings.all_rules import find
 from tests.views import endpoint, with_endpoints
 

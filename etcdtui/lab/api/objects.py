@@ -68,16 +68,16 @@ class LabObjects:
         return host.ready and name in host.kubelet.pods()
 
 
-def nodes(world: LabObjects) -> list[Document]:
+def nodes(lab: LabObjects) -> list[Document]:
     """One for each node, Ready if its host's kubelet is."""
-    return [_node(world, kept) for kept in world.store.list(NODES)]
+    return [_node(lab, kept) for kept in lab.store.list(NODES)]
 
 
-def _node(world: LabObjects, kept: Document) -> Document:
-    host = world.fleet.find(kept["metadata"]["name"])
-    since = host.since if host else world.maker.born
+def _node(lab: LabObjects, kept: Document) -> Document:
+    host = lab.fleet.find(kept["metadata"]["name"])
+    since = host.since if host else lab.maker.born
     taints = list(kept["spec"].get("taints") or [])
-    if host is None or host.silent(world.pace.notice):
+    if host is None or host.silent(lab.pace.notice):
         since = host.silent_since if host else since
         ready = condition("Ready", None, "NodeStatusUnknown", "Kubelet stopped posting node status.", since)
         taints += [{"key": _UNREACHABLE, "effect": effect} for effect in ("NoSchedule", "NoExecute")]
@@ -97,7 +97,7 @@ def _node(world: LabObjects, kept: Document) -> Document:
                 {"type": "Hostname", "address": kept["metadata"]["name"]},
             ],
             "conditions": [ready],
-            "nodeInfo": {"kubeletVersion": world.plan.era.kubernetes, "osImage": "a folder"},
+            "nodeInfo": {"kubeletVersion": lab.plan.era.kubernetes, "osImage": "a folder"},
         },
     }
 
@@ -108,47 +108,47 @@ def own_taints(node: Document) -> Document:
     return {**node, "spec": {**node["spec"], "taints": taints}}
 
 
-def machines(world: LabObjects) -> list[Document]:
+def machines(lab: LabObjects) -> list[Document]:
     """Control plane machines with their status."""
-    return [{**kept, "status": world.machines.status(kept)} for kept in world.store.list(MACHINES)]
+    return [{**kept, "status": lab.machines.status(kept)} for kept in lab.store.list(MACHINES)]
 
 
-def machine_sets(world: LabObjects) -> list[Document]:
+def machine_sets(lab: LabObjects) -> list[Document]:
     """The active control plane machine set, if any."""
-    replicas = len(world.store.names(MACHINES))
-    status = {"replicas": replicas, "readyReplicas": sum(host.ready for host in world.cluster_hosts())}
-    return [{**kept, "status": status} for kept in world.store.list(MACHINE_SETS)]
+    replicas = len(lab.store.names(MACHINES))
+    status = {"replicas": replicas, "readyReplicas": sum(host.ready for host in lab.cluster_hosts())}
+    return [{**kept, "status": status} for kept in lab.store.list(MACHINE_SETS)]
 
 
-def etcd_resource(world: LabObjects) -> list[Document]:
+def etcd_resource(lab: LabObjects) -> list[Document]:
     """etcds/cluster, as maintained by its operator."""
-    if world.hosted:
+    if lab.hosted:
         return []
-    return [world.operator.read_resource("etcds")]
+    return [lab.operator.read_resource("etcds")]
 
 
-def other_operator(world: LabObjects, plural: str) -> list[Document]:
+def other_operator(lab: LabObjects, plural: str) -> list[Document]:
     """kubeapiservers, kubecontrollermanagers or kubeschedulers, each with one object "cluster"."""
-    return [world.operator.read_resource(plural)]
+    return [lab.operator.read_resource(plural)]
 
 
-def cluster_operators(world: LabObjects) -> list[Document]:
+def cluster_operators(lab: LabObjects) -> list[Document]:
     """Cluster operators; only those of etcd and the static pods have a changing status."""
-    elsewhere = ("etcd", *_ROLLOUTS) if world.hosted else ()
-    return [_cluster_operator(world, name) for name in CLUSTER_OPERATORS if name not in elsewhere]
+    elsewhere = ("etcd", *_ROLLOUTS) if lab.hosted else ()
+    return [_cluster_operator(lab, name) for name in CLUSTER_OPERATORS if name not in elsewhere]
 
 
-def cluster_version(world: LabObjects) -> Document:
+def cluster_version(lab: LabObjects) -> Document:
     """The ClusterVersion, installed some time ago, because a new cluster needs no backup yet."""
-    installed = datetime.fromisoformat(world.maker.born) - AGE
+    installed = datetime.fromisoformat(lab.maker.born) - AGE
     told = installed.strftime("%Y-%m-%dT%H:%M:%SZ")
-    version = world.plan.era.openshift
+    version = lab.plan.era.openshift
     return {
         "apiVersion": "config.openshift.io/v1",
         "kind": "ClusterVersion",
-        "metadata": world.maker.meta("clusterversion", "version"),
+        "metadata": lab.maker.meta("clusterversion", "version"),
         "spec": {
-            "clusterID": str(uuid.uuid5(NAMESPACE, world.maker.identity)),
+            "clusterID": str(uuid.uuid5(NAMESPACE, lab.maker.identity)),
             "channel": f"stable-{version.rpartition('.')[0]}",
         },
         "status": {
@@ -162,23 +162,23 @@ def cluster_version(world: LabObjects) -> Document:
                 }
             ],
             "conditions": [
-                condition("Available", True, "", f"Done applying {version}", world.maker.born),
-                condition("Progressing", False, "", f"Cluster version is {version}", world.maker.born),
+                condition("Available", True, "", f"Done applying {version}", lab.maker.born),
+                condition("Progressing", False, "", f"Cluster version is {version}", lab.maker.born),
             ],
         },
     }
 
 
-def infrastructure(world: LabObjects) -> Document:
+def infrastructure(lab: LabObjects) -> Document:
     """The Infrastructure; its platform is "None" if hosts are installed by hand."""
-    platform = world.machines.platform if world.store.names(MACHINES) else "None"
+    platform = lab.machines.platform if lab.store.names(MACHINES) else "None"
     return {
-        "metadata": world.maker.meta("infrastructure", "cluster"),
+        "metadata": lab.maker.meta("infrastructure", "cluster"),
         "spec": {"platformSpec": {"type": platform}},
         "status": {
-            "apiServerURL": world.plan.api_url,
-            "controlPlaneTopology": world.machines.topology,
-            "infrastructureName": f"lab-{world.maker.identity[:5]}",
+            "apiServerURL": lab.plan.api_url,
+            "controlPlaneTopology": lab.machines.topology,
+            "infrastructureName": f"lab-{lab.maker.identity[:5]}",
             "infrastructureTopology": "HighlyAvailable",
             "platform": platform,
             "platformStatus": {"type": platform},
@@ -186,34 +186,34 @@ def infrastructure(world: LabObjects) -> Document:
     }
 
 
-def network(world: LabObjects) -> Document:
+def network(lab: LabObjects) -> Document:
     """The Network, as created by installers since 4.12."""
     told = {
         "networkType": "OVNKubernetes",
         "clusterNetwork": [{"cidr": "10.128.0.0/14", "hostPrefix": 23}],
         "serviceNetwork": ["172.30.0.0/16"],
     }
-    return {"metadata": world.maker.meta("network", "cluster"), "spec": told, "status": told}
+    return {"metadata": lab.maker.meta("network", "cluster"), "spec": told, "status": told}
 
 
-def _cluster_operator(world: LabObjects, name: str) -> Document:
+def _cluster_operator(lab: LabObjects, name: str) -> Document:
     available, degraded, progressing = (True, "All is well"), (False, "All is well"), (False, "All is well")
     if name == "etcd":
-        summary = summarize(world.operator.read_resource("etcds")["status"]["conditions"])
+        summary = summarize(lab.operator.read_resource("etcds")["status"]["conditions"])
         available, progressing, degraded = ((report.status, report.message) for report in summary)
     elif name in _ROLLOUTS:
-        rollout = world.operator.read_rollout(_ROLLOUTS[name])
-        hosts = world.cluster_hosts()
-        missing = [host.node.name for host in hosts if not world.pod_is_there(host, name)]
+        rollout = lab.operator.read_rollout(_ROLLOUTS[name])
+        hosts = lab.cluster_hosts()
+        missing = [host.node.name for host in hosts if not lab.pod_is_there(host, name)]
         running = len(hosts) - len(missing)
         available = (running > 0, f"StaticPodsAvailable: {running} nodes are active")
         if not rollout.done:
             progressing = (True, f"NodeInstallerProgressing: {rollout.message}")
         if missing:
             degraded = (True, f"StaticPodsDegraded: missing on {', '.join(missing)}")
-    born = world.maker.born
+    born = lab.maker.born
     return {
-        "metadata": world.maker.meta("clusteroperator", name),
+        "metadata": lab.maker.meta("clusteroperator", name),
         "spec": {},
         "status": {
             "conditions": [
@@ -221,6 +221,6 @@ def _cluster_operator(world: LabObjects, name: str) -> Document:
                 condition("Progressing", progressing[0], "AsExpected", progressing[1], born),
                 condition("Degraded", degraded[0], "AsExpected", degraded[1], born),
             ],
-            "versions": [{"name": "operator", "version": world.plan.era.openshift}],
+            "versions": [{"name": "operator", "version": lab.plan.era.openshift}],
         },
     }

@@ -11,42 +11,42 @@ from etcdtui.lab.metadata import Document, condition
 _NAMESPACE = "openshift-etcd"
 
 
-def pods(world: LabObjects) -> list[Document]:
+def pods(lab: LabObjects) -> list[Document]:
     """The etcd pods, and similar ones that clients must ignore."""
     found: list[Document] = []
-    if world.hosted:
+    if lab.hosted:
         return found
-    rollout = world.operator.read_rollout("etcds")
+    rollout = lab.operator.read_rollout("etcds")
     current, targets = rollout.current, dict([rollout.target] if rollout.target else [])
-    for host in world.cluster_hosts():
+    for host in lab.cluster_hosts():
         name = host.node.name
-        etcd = _etcd_pod(world, host)
+        etcd = _etcd_pod(lab, host)
         if etcd is not None:
             found.append(etcd)
-            found.append(_guard_pod(world, host))
+            found.append(_guard_pod(lab, host))
         for revision in sorted({current.get(name, 0)} - {0}):
-            found.append(_finished_pod(world, host, f"installer-{revision}", "installer"))
-            found.append(_finished_pod(world, host, f"revision-pruner-{revision}", "pruner"))
+            found.append(_finished_pod(lab, host, f"installer-{revision}", "installer"))
+            found.append(_finished_pod(lab, host, f"revision-pruner-{revision}", "pruner"))
         if name in targets:
-            found.append(_finished_pod(world, host, f"installer-{targets[name]}", "installer", runs=True))
+            found.append(_finished_pod(lab, host, f"installer-{targets[name]}", "installer", runs=True))
     return found
 
 
-def _etcd_pod(world: LabObjects, host: Host) -> Document | None:
+def _etcd_pod(lab: LabObjects, host: Host) -> Document | None:
     node, kubelet = host.node, host.kubelet
     pod = kubelet.pods().get("etcd")
     if pod is None or not host.registered:
         return None
     silent = host.silent(0)
     # For an unreachable node the API keeps the last status from its kubelet.
-    healthy = silent or world.monitor.healthy(node.name)
+    healthy = silent or lab.monitor.healthy(node.name)
     statuses = [
         _container_status(state, kubelet.previous(state), healthy) for state in kubelet.containers("etcd")
     ]
     ready = not silent and all(status["ready"] for status in statuses)
     labels = {**pod.labels, "tier": "control-plane"}
     return {
-        "metadata": world.maker.meta("pod", f"etcd-{node.name}", _NAMESPACE, labels),
+        "metadata": lab.maker.meta("pod", f"etcd-{node.name}", _NAMESPACE, labels),
         "spec": {
             "nodeName": node.name,
             "hostNetwork": True,
@@ -58,9 +58,9 @@ def _etcd_pod(world: LabObjects, host: Host) -> Document | None:
             "phase": "Running",
             "hostIP": places.LOOPBACK,
             "podIP": places.LOOPBACK,
-            "startTime": world.maker.born,
+            "startTime": lab.maker.born,
             "conditions": [
-                condition("Ready", ready, "" if ready else "ContainersNotReady", "", world.maker.born)
+                condition("Ready", ready, "" if ready else "ContainersNotReady", "", lab.maker.born)
             ],
             "containerStatuses": statuses,
         },
@@ -105,18 +105,18 @@ def _ended(state: ContainerState) -> Document:
     return ended
 
 
-def _guard_pod(world: LabObjects, host: Host) -> Document:
+def _guard_pod(lab: LabObjects, host: Host) -> Document:
     name = host.node.name
-    healthy = not host.silent(0) and world.monitor.healthy(name)
-    born = world.maker.born
-    static = "guard-pods" in world.plan.era.has
+    healthy = not host.silent(0) and lab.monitor.healthy(name)
+    born = lab.maker.born
+    static = "guard-pods" in lab.plan.era.has
     app = "guard" if static else "etcd-quorum-guard"
     # Pods of a Deployment have random suffixes.
-    called = f"etcd-guard-{name}" if static else f"{app}-5d8f9b6c7f-{world.maker.uid('guard', name)[:5]}"
+    called = f"etcd-guard-{name}" if static else f"{app}-5d8f9b6c7f-{lab.maker.uid('guard', name)[:5]}"
     status = {"name": "guard", "ready": healthy, "restartCount": 0, "state": {"running": {"startedAt": born}}}
     labels = {"app": app, "k8s-app": app}
     return {
-        "metadata": world.maker.meta("pod", called, _NAMESPACE, labels),
+        "metadata": lab.maker.meta("pod", called, _NAMESPACE, labels),
         "spec": {"nodeName": name, "containers": [{"name": "guard", "image": "localhost/guard:lab"}]},
         "status": {
             "phase": "Running",
@@ -127,14 +127,14 @@ def _guard_pod(world: LabObjects, host: Host) -> Document:
 
 
 def _finished_pod(
-    world: LabObjects, host: Host, prefix: str, container: str, *, runs: bool = False
+    lab: LabObjects, host: Host, prefix: str, container: str, *, runs: bool = False
 ) -> Document:
-    born = world.maker.born
+    born = lab.maker.born
     ended = {"exitCode": 0, "reason": "Completed", "startedAt": born, "finishedAt": born}
     state = {"running": {"startedAt": born}} if runs else {"terminated": ended}
     name = f"{prefix}-{host.node.name}"
     return {
-        "metadata": world.maker.meta("pod", name, _NAMESPACE, {"app": container}),
+        "metadata": lab.maker.meta("pod", name, _NAMESPACE, {"app": container}),
         "spec": {
             "nodeName": host.node.name,
             "containers": [{"name": container, "image": "localhost/operator:lab"}],

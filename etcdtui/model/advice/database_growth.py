@@ -8,7 +8,7 @@ from functools import lru_cache
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.backups.origin import RunningCluster
 from etcdtui.model.cluster.backup_inventory import identity_of
-from etcdtui.model.cluster.growth_rate import growing
+from etcdtui.model.cluster.measurements.growth_rate import growing
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.identity_key import IdentityKey
 

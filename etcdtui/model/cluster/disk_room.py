@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from etcdtui.model.cluster.growth_rate import GrowthRate, growing
+from etcdtui.model.cluster.measurements.growth_rate import GrowthRate, growing
 from etcdtui.model.cluster.platform import DiskSpace
 from etcdtui.model.cluster.view import ClusterView, HostView
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
-from etcdtui.model.cluster.latency import LatencySeries, percentile
+from etcdtui.model.cluster.measurements.latency import LatencySeries, percentile
 from etcdtui.model.cluster.platform import PodFacts
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
 from etcdtui.model.members import EndpointStatus, Member

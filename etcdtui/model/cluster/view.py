@@ -12,13 +12,13 @@ from etcdtui.model.backups.host_files import BackupSet, FoundFile, join, stamp_o
 from etcdtui.model.backups.listing import ARRIVING
 from etcdtui.model.backups.locations import Backup, BackupCopy, Location, LocationKind, LocationView
 from etcdtui.model.backups.time_taken import HostClock
-from etcdtui.model.cluster.history import History
-from etcdtui.model.cluster.latency import SLOW_FLUSH, LatencySeries, ReadTimes
+from etcdtui.model.cluster.measurements.history import History
+from etcdtui.model.cluster.measurements.latency import SLOW_FLUSH, LatencySeries, ReadTimes
+from etcdtui.model.cluster.measurements.profile import Audit, Profile
+from etcdtui.model.cluster.measurements.recorded import Recorded
 from etcdtui.model.cluster.platform import ApiFacts, HostFacts
 from etcdtui.model.cluster.probe import Probe
-from etcdtui.model.cluster.profile import Audit, Profile
 from etcdtui.model.cluster.reach import Reach
-from etcdtui.model.cluster.recorded import Recorded
 from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.model.identity_key import IdentityKey
 from etcdtui.model.members import DiskMetrics, EndpointStatus, Member, MemberList

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
-from etcdtui.model.cluster.latency import RTT_ADVICE, SLOW_FLUSH
+from etcdtui.model.cluster.measurements.latency import RTT_ADVICE, SLOW_FLUSH
+from etcdtui.model.cluster.measurements.profile import FRESH_PROFILE, HostLoad, MemberProfile, ProcessLoad
+from etcdtui.model.cluster.measurements.slowness import MILD_FLUSH, get_metrics, is_starved, time_quorum
 from etcdtui.model.cluster.member_state import DENYING, MemberHealth, member_rows
-from etcdtui.model.cluster.profile import FRESH_PROFILE, HostLoad, MemberProfile, ProcessLoad
-from etcdtui.model.cluster.slowness import MILD_FLUSH, get_metrics, is_starved, time_quorum
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis import client_rules
 from etcdtui.model.diagnosis.causes import DIAGNOSE_AGAIN, Cause, Culprit, CulpritKind, Diagnosis, Sure

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
+from etcdtui.model.cluster.measurements.profile import Audit, MemberProfile, Profile, Resource
+from etcdtui.model.cluster.measurements.slowness import LARGE_WRITES, LOOP, reads_much
 from etcdtui.model.cluster.member_state import MemberHealth
-from etcdtui.model.cluster.profile import Audit, MemberProfile, Profile, Resource
-from etcdtui.model.cluster.slowness import LARGE_WRITES, LOOP, reads_much
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Culprit, CulpritKind, Diagnosis, Sure
 from etcdtui.text import age, counted, grouped, size

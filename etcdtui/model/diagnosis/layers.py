@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from etcdtui.model.cluster.health import MemberState
-from etcdtui.model.cluster.latency import COMMIT_ADVICE, FSYNC_ADVICE
+from etcdtui.model.cluster.measurements.latency import COMMIT_ADVICE, FSYNC_ADVICE
+from etcdtui.model.cluster.measurements.slowness import has_slow_flushes, is_starved
 from etcdtui.model.cluster.member_state import LAGGING
 from etcdtui.model.cluster.platform import CLOCK_LIMIT
 from etcdtui.model.cluster.probe import Try
-from etcdtui.model.cluster.slowness import has_slow_flushes, is_starved
 from etcdtui.model.diagnosis.evidence import Evidence, hosts_of
 from etcdtui.model.problems import Fault
 from etcdtui.text import age, counted, grouped, listed, milliseconds, size

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from etcdtui.model.cluster.latency import RTT_ADVICE
+from etcdtui.model.cluster.measurements.latency import RTT_ADVICE
+from etcdtui.model.cluster.measurements.profile import Profile
 from etcdtui.model.cluster.member_state import MemberHealth
-from etcdtui.model.cluster.profile import Profile
 from etcdtui.model.diagnosis.causes import Cause, Culprit, CulpritKind, Diagnosis, Sure
 from etcdtui.text import listed, milliseconds
 

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from etcdtui.model.cluster.health import MemberHealth, MemberState, judge
+from etcdtui.model.cluster.measurements.slowness import get_metrics, has_slow_flushes, is_starved
 from etcdtui.model.cluster.member_state import LAGGING
-from etcdtui.model.cluster.slowness import get_metrics, has_slow_flushes, is_starved
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
 from etcdtui.model.diagnosis.causes import Cause

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.member_state import DENYING, LAGGING, MemberState
-from etcdtui.model.cluster.profile import PROFILE_SHARED
-from etcdtui.model.cluster.slowness import (
+from etcdtui.model.cluster.measurements.profile import PROFILE_SHARED
+from etcdtui.model.cluster.measurements.slowness import (
     get_metrics,
     has_slow_disk,
     has_slow_flushes,
     is_starved,
     time_without_disk,
 )
+from etcdtui.model.cluster.member_state import DENYING, LAGGING, MemberState
 from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
 from etcdtui.model.diagnosis.causes import DIAGNOSE_AGAIN, Cause, Diagnosis, Sure
 from etcdtui.model.diagnosis.evidence import Evidence

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
-from etcdtui.model.cluster.slowness import get_metrics, has_slow_flushes
+from etcdtui.model.cluster.measurements.slowness import get_metrics, has_slow_flushes
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
 from etcdtui.model.diagnosis.causes import BY_CLIENTS, Cause, Diagnosis, Sure, capitalize, word_step

@@ -14,8 +14,8 @@ from etcdtui.model.cluster.certificate_expiry import (
     secret_of,
 )
 from etcdtui.model.cluster.disk_room import DiskRoom, room_of
-from etcdtui.model.cluster.growth_rate import GrowthRate
 from etcdtui.model.cluster.health import ClusterHealth, not_in_cluster
+from etcdtui.model.cluster.measurements.growth_rate import GrowthRate
 from etcdtui.model.cluster.platform import CLOCK_LIMIT, Certificate, HostFacts
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView, HostView

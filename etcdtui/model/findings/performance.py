@@ -8,15 +8,20 @@ from itertools import pairwise
 
 from etcdtui import text
 from etcdtui.model.advice.database_growth import growth
-from etcdtui.model.cluster.growth_rate import growing
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState, is_slow
-from etcdtui.model.cluster.latency import (
+from etcdtui.model.cluster.measurements.growth_rate import growing
+from etcdtui.model.cluster.measurements.latency import (
     COMMIT_ADVICE,
     COMMIT_ALERT,
     FSYNC_ADVICE,
     FSYNC_ALERT,
 )
-from etcdtui.model.cluster.slowness import get_metrics, has_slow_disk, has_slow_flushes, is_starved
+from etcdtui.model.cluster.measurements.slowness import (
+    get_metrics,
+    has_slow_disk,
+    has_slow_flushes,
+    is_starved,
+)
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.alerts import Alert

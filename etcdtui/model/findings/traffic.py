@@ -9,8 +9,8 @@ from collections.abc import Iterator
 
 from etcdtui import text
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
-from etcdtui.model.cluster.latency import RTT_ALERT
-from etcdtui.model.cluster.slowness import READS_ALERT, WRITES_ALERT, get_metrics
+from etcdtui.model.cluster.measurements.latency import RTT_ALERT
+from etcdtui.model.cluster.measurements.slowness import READS_ALERT, WRITES_ALERT, get_metrics
 from etcdtui.model.cluster.view import FRESH_METRICS, ClusterView
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import Code

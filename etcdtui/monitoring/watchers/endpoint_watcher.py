@@ -14,7 +14,7 @@ from etcdtui.errors import EtcdTuiError, TimedOut, TlsFailed, UnexpectedOutput, 
 from etcdtui.etcd import gateway_api as gateway
 from etcdtui.etcd.gateway_api import GatewayError
 from etcdtui.etcd.http1 import NoGateway
-from etcdtui.model.cluster.latency import LatencySeries, ReadTimes
+from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.view import EndpointView, Transport
 from etcdtui.model.members import EndpointStatus, MemberList
 from etcdtui.model.problems import Fault, Problem

@@ -8,9 +8,9 @@ from dataclasses import replace
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd import gateway_api
 from etcdtui.etcd.metrics import Scrape, between, has_restarted, scrape
-from etcdtui.model.cluster.latency import LatencySeries
+from etcdtui.model.cluster.measurements.latency import LatencySeries
+from etcdtui.model.cluster.measurements.slowness import is_suspect
 from etcdtui.model.cluster.member_state import SLOW_READ
-from etcdtui.model.cluster.slowness import is_suspect
 from etcdtui.model.members import DiskMetrics
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.disk_history import Points

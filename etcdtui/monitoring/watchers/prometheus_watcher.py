@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import ConfigError, EtcdTuiError, Forbidden, PodMissing, UnexpectedOutput, Unreachable
-from etcdtui.model.cluster.history import Figure, History, Series
-from etcdtui.model.cluster.recorded import HOUR, STEPS, Recorded
+from etcdtui.model.cluster.measurements.history import Figure, History, Series
+from etcdtui.model.cluster.measurements.recorded import HOUR, STEPS, Recorded
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.problems import problem_of
 from etcdtui.monitoring.watchers.watcher import Watcher

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 
-from etcdtui.model.cluster.profile import AccountRequests, Audit, Resource
+from etcdtui.model.cluster.measurements.profile import AccountRequests, Audit, Resource
 from etcdtui.openshift.json_values import moment
 from etcdtui.openshift.paths import Layout
 from etcdtui.shell import script

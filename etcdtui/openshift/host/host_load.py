@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.etcd.client_load import parse_slow_ranges
-from etcdtui.model.cluster.profile import DeviceLoad, EtcdLoad, HostLoad, ProcessLoad, SlowRange
+from etcdtui.model.cluster.measurements.profile import DeviceLoad, EtcdLoad, HostLoad, ProcessLoad, SlowRange
 from etcdtui.openshift.host.host_clock import first_time
 from etcdtui.openshift.host.printed_values import by_word, first_line
 from etcdtui.openshift.paths import Layout

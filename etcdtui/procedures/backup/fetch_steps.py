@@ -76,14 +76,14 @@ def identity_of(store: ConfiguredStore, asked: str) -> Path:
 
 
 @deferred_work
-def fetch_files(world: StepContext, report: Reporter, wanted: Wanted) -> CheckResult:
+def fetch_files(context: StepContext, report: Reporter, wanted: Wanted) -> CheckResult:
     """Download both files, the small one first: it shows early whether the identity fits."""
-    folder = world.backup_locations.locate(wanted.folder)
+    folder = context.backup_locations.locate(wanted.folder)
     own_folder(folder)
     with alone_in(folder):
         if (manifest := _noted(folder)) is not None and _all_here(folder, manifest):
             return CheckResult(True, f"Both files are in {folder} already.")
-        return _fetch(world.backup_locations.store(wanted.store), wanted, folder, report)
+        return _fetch(context.backup_locations.store(wanted.store), wanted, folder, report)
 
 
 def _fetch(configured: ConfiguredStore, wanted: Wanted, folder: Path, report: Reporter) -> CheckResult:
@@ -160,14 +160,14 @@ def _is_there(sealed: Path, piece: _Piece, report: Reporter) -> bool:
 
 
 @deferred_work
-def prove_here(world: StepContext, report: Reporter, wanted: Wanted) -> CheckResult:
+def prove_here(context: StepContext, report: Reporter, wanted: Wanted) -> CheckResult:
     """Verify every byte of both files, and only then write their manifest."""
-    folder = world.backup_locations.locate(wanted.folder)
+    folder = context.backup_locations.locate(wanted.folder)
     with alone_in(folder):
-        return _prove(world, wanted, folder, report)
+        return _prove(context, wanted, folder, report)
 
 
-def _prove(world: StepContext, wanted: Wanted, folder: Path, report: Reporter) -> CheckResult:
+def _prove(context: StepContext, wanted: Wanted, folder: Path, report: Reporter) -> CheckResult:
     fetched_manifest = _noted(folder)
     if fetched_manifest is None:
         raise NotAllowed(
@@ -180,7 +180,7 @@ def _prove(world: StepContext, wanted: Wanted, folder: Path, report: Reporter) -
     came = prove_arrived(folder, wanted.store, digests, report)
     if rejected := came.reject_if_bad():
         return rejected
-    proof, now = came.proof, manifests.moment(world.now())
+    proof, now = came.proof, manifests.moment(context.now())
     assert proof.facts is not None
     checks = (*came.checks, *(check for check in fetched_manifest.checks if check.name in KEPT))
     manifest = corrected(
@@ -188,7 +188,7 @@ def _prove(world: StepContext, wanted: Wanted, folder: Path, report: Reporter) -
     )
     copy = Copy(HERE.label, str(folder), now, f"sha256 made here, as the manifest in {wanted.store} says")
     manifest = came.keep(manifests.with_copy(manifest, copy))
-    whose = identify(proof.facts, backup_inventory.identity_of(world.view()))
+    whose = identify(proof.facts, backup_inventory.identity_of(context.view()))
     if not manifest.good:
         return CheckResult(
             False, f"{proof.name} is here whole, but {manifests.NOT_RESTORED}", code=Refusal.BAD_BACKUP

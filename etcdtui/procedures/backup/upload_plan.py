@@ -72,9 +72,9 @@ def plan(
 def build(procedure_id: str, cluster: str, decided: UploadDecision) -> Procedure:
     folder, stamp, stores = decided.folder, decided.stamp, decided.stores
 
-    def homes(world: StepContext) -> BackupFolders:
+    def homes(context: StepContext) -> BackupFolders:
         return BackupFolders(
-            world.backup_locations.locate(folder), f"{safe(world.backup_locations.cluster)}/{folder}"
+            context.backup_locations.locate(folder), f"{safe(context.backup_locations.cluster)}/{folder}"
         )
 
     stays = "The copy on this machine stays; the upload can be started again."
@@ -99,9 +99,9 @@ def build(procedure_id: str, cluster: str, decided: UploadDecision) -> Procedure
         changes=(WRITTEN,),
     )
 
-    def said(world: StepContext, report: Reporter) -> CheckResult:
-        _, found = manifests.kept(homes(world).folder)
-        there = whereabouts(world.look_at_places(LOOK), world.backup_locations, found, stores)
+    def said(context: StepContext, report: Reporter) -> CheckResult:
+        _, found = manifests.kept(homes(context).folder)
+        there = whereabouts(context.look_at_places(LOOK), context.backup_locations, found, stores)
         return CheckResult(True, f"The backup {stamp} is {there}")
 
     end = Step(

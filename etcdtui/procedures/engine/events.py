@@ -22,7 +22,7 @@ class UserAnswer:
 class StepChanged:
     """A step changed state; ``sentence`` gives the reason or the result. ``gate`` is its question, made for
     the present state. ``needless``: it was skipped because nothing was left to do; ``declined``: because the
-    user said no. ``warning``: what of the sentence of a done step must not be overlooked. ``found_done``: it
+    user said no. ``warning``: what in a done step's result must not be overlooked. ``found_done``: it
     counts as done, but this run did nothing for it."""
 
     step: str

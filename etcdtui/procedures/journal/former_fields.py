@@ -1,6 +1,7 @@
 """The parameters of schema 1 that schema 2 stores elsewhere, for scripts that read ``journal --json``. Pure.
 
-The reverse of ``migration``. They are derived for the output and never stored.
+The reverse of ``migration``. They are derived for the output and never stored. Their names, such as
+``decided``, are released and cannot change.
 """
 
 from __future__ import annotations

@@ -11,9 +11,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from etcdtui import __version__
-from etcdtui.model.cluster.figures import TITLES, describe_event, find_limits, format_value
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
-from etcdtui.model.cluster.history import Figure, find_peaks
+from etcdtui.model.cluster.measurements.figures import TITLES, describe_event, find_limits, format_value
+from etcdtui.model.cluster.measurements.history import Figure, find_peaks
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
 from etcdtui.model.findings.headline import headline

@@ -7,7 +7,7 @@ from typing import ClassVar
 from textual.binding import Binding, BindingType
 
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, is_slow
-from etcdtui.model.cluster.latency import COMMIT_ADVICE, COMMIT_ALERT, FSYNC_ADVICE, FSYNC_ALERT
+from etcdtui.model.cluster.measurements.latency import COMMIT_ADVICE, COMMIT_ALERT, FSYNC_ADVICE, FSYNC_ALERT
 from etcdtui.model.cluster.member_state import SLOW_READ
 from etcdtui.model.cluster.view import ClusterView, Transport
 from etcdtui.text import clean, milliseconds

@@ -10,8 +10,8 @@ from textual.geometry import Region
 from textual.strip import Strip
 from textual.widget import Widget
 
-from etcdtui.model.cluster.history import Figure
-from etcdtui.model.cluster.recorded import HOUR
+from etcdtui.model.cluster.measurements.history import Figure
+from etcdtui.model.cluster.measurements.recorded import HOUR
 from etcdtui.text import age
 from etcdtui.ui import bindings
 from etcdtui.ui.graphs.sheet import (

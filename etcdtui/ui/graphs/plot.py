@@ -9,8 +9,16 @@ from dataclasses import dataclass
 from functools import lru_cache
 from math import ceil, floor, log10
 
-from etcdtui.model.cluster.figures import LATENCY_LIMITS, Limit, format_value
-from etcdtui.model.cluster.history import FAILED, MISSED, Event, Figure, Point, Series, find_peaks
+from etcdtui.model.cluster.measurements.figures import LATENCY_LIMITS, Limit, format_value
+from etcdtui.model.cluster.measurements.history import (
+    FAILED,
+    MISSED,
+    Event,
+    Figure,
+    Point,
+    Series,
+    find_peaks,
+)
 from etcdtui.ui.rendering.styled_text import Line, Role
 
 COLOURS = (Role.FIRST_LINE, Role.SECOND_LINE, Role.THIRD_LINE, Role.PLAIN, Role.KEY)

@@ -6,9 +6,9 @@ import time
 from dataclasses import dataclass, replace
 from math import ceil
 
-from etcdtui.model.cluster.figures import TITLES, describe_event, find_limits, format_value
-from etcdtui.model.cluster.history import KEPT, Event, Figure, History
-from etcdtui.model.cluster.recorded import HOUR, STEPS
+from etcdtui.model.cluster.measurements.figures import TITLES, describe_event, find_limits, format_value
+from etcdtui.model.cluster.measurements.history import KEPT, Event, Figure, History
+from etcdtui.model.cluster.measurements.recorded import HOUR, STEPS
 from etcdtui.model.cluster.view import ClusterView, Transport
 from etcdtui.text import age, clean
 from etcdtui.ui.graphs.plot import ALERT, COLOURS, Graph, draw, style_event, style_member

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from etcdtui.model.cluster.measurements.profile import Audit
 from etcdtui.model.cluster.probe import Probe
-from etcdtui.model.cluster.profile import Audit
 from etcdtui.model.diagnosis.report import Advice, Case, Cause, Examination, Layer, Outcome, Sure
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.text import age, clean, grouped

@@ -9,7 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster import history
+from etcdtui.model.cluster.measurements import history
 from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.states import Choice, Ending, StepState

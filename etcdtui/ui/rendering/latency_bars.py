@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 
-from etcdtui.model.cluster.latency import LatencySeries
+from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.member_state import SLOW_READ
 from etcdtui.ui.rendering.styled_text import Line, Role, Span
 

@@ -4,8 +4,14 @@ Timeouts are not among them: a member that does not answer at all is noticed as 
 """
 
 LIMITS = {
-    "etcdtui.model.cluster.latency": ("SLOW_FLUSH", "FSYNC_ALERT", "COMMIT_ALERT", "RTT_ADVICE", "RTT_ALERT"),
+    "etcdtui.model.cluster.measurements.latency": (
+        "SLOW_FLUSH",
+        "FSYNC_ALERT",
+        "COMMIT_ALERT",
+        "RTT_ADVICE",
+        "RTT_ALERT",
+    ),
     "etcdtui.model.cluster.member_state": ("SLOW_READ",),
-    "etcdtui.model.cluster.slowness": ("MILD_FLUSH", "READS_ALERT", "WRITES_ALERT"),
+    "etcdtui.model.cluster.measurements.slowness": ("MILD_FLUSH", "READS_ALERT", "WRITES_ALERT"),
     "etcdtui.model.diagnosis.bottlenecks": ("LATE", "WAITING", "STALL", "STOLEN"),
 }

@@ -9,7 +9,7 @@ import pytest
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.etcd.client_load import SAMPLE_WRITES, parse_slow_ranges, sample_writes
 from etcdtui.etcd.log_signatures import parse_time
-from etcdtui.model.cluster.profile import Resource, SlowRange
+from etcdtui.model.cluster.measurements.profile import Resource, SlowRange
 
 
 def log_range(second, prefix, objects, size):

@@ -9,7 +9,7 @@ from typing import Any, cast
 import pytest
 
 from etcdtui.errors import CommandFailed
-from etcdtui.model.cluster.latency import LatencySeries
+from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.view import Transport
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.etcdctl import EtcdctlReading, ask_etcdctl

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.model.cluster.history import FAILED, KEPT, MOST_EVENTS, Event, Figure, History
-from etcdtui.model.cluster.latency import ReadTimes
+from etcdtui.model.cluster.measurements.history import FAILED, KEPT, MOST_EVENTS, Event, Figure, History
+from etcdtui.model.cluster.measurements.latency import ReadTimes
 from etcdtui.model.cluster.view import Transport
 from etcdtui.model.members import DiskMetrics, EndpointStatus, Member, MemberList, PeerRoundTrip
 from etcdtui.model.problems import Fault, Problem

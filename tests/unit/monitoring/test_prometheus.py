@@ -10,9 +10,9 @@ import pytest
 
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import EtcdTuiError, Forbidden, KubeletSilent, PodMissing, UnexpectedOutput
-from etcdtui.model.cluster.history import Event, Figure, History, Series
+from etcdtui.model.cluster.measurements.history import Event, Figure, History, Series
+from etcdtui.model.cluster.measurements.recorded import FRESH_ALERTS, HOUR, FiringAlert, Recorded
 from etcdtui.model.cluster.platform import ApiFacts
-from etcdtui.model.cluster.recorded import FRESH_ALERTS, HOUR, FiringAlert, Recorded
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.watchers.prometheus_watcher import EVERY, SELDOM, PrometheusWatcher

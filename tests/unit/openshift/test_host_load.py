@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given, strategies
 
 from etcdtui.errors import UnexpectedOutput
-from etcdtui.model.cluster.profile import Resource
+from etcdtui.model.cluster.measurements.profile import Resource
 from etcdtui.monitoring import profiler
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.host import audit_log

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from pathlib import Path
 
 from etcdtui.etcd import json_shapes as shapes
 from etcdtui.etcd.commands import etcdctl
@@ -13,6 +12,7 @@ from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps.check_etcd import ASK, access_of, point_of, why_not
+from etcdtui.procedures.restore.steps.run_script import locate_backup
 from etcdtui.text import clean, grouped
 
 SAMPLES = 8  # each costs one call of etcdctl
@@ -41,15 +41,15 @@ def samples(entries: Iterable[Entry], count: int = SAMPLES, total: int = 0) -> l
 
 
 @deferred_work
-def _compare(world: StepContext, report: Reporter, decided: RestoreDecision) -> CheckResult:
+def _compare(context: StepContext, report: Reporter, decided: RestoreDecision) -> CheckResult:
     backup, host = decided.backup, decided.recovery.host
-    folder = world.backup_locations.locate(backup.home) if backup.host else Path(backup.directory)
+    folder = locate_backup(decided, context)
     with Contents(folder / backup.snapshot.name, cancelled=report.cancelled.is_set) as contents:
         chosen = samples(contents.live(), total=backup.live_keys)
     if not chosen:
         return CheckResult(True, "The backup holds no key that could be looked up.")
-    access = access_of(decided, world)
-    point = point_of(decided, world, access)
+    access = access_of(decided, context)
+    point = point_of(decided, context, access)
     if point is None:
         return CheckResult(
             True, f"Revision {grouped(backup.revision)} is compacted on {host} already: not compared."
@@ -59,7 +59,7 @@ def _compare(world: StepContext, report: Reporter, decided: RestoreDecision) -> 
         name = clean(entry.text, 200)
         words = ("get", entry.text, "--keys-only", "--consistency=s", f"--rev={point.revision}")
         argv = etcdctl(access, *words, endpoints=(decided.recovery.client_url,), json=True, timeout="15s")
-        done = world.runner(host).run(argv, timeout=ASK)
+        done = context.runner(host).run(argv, timeout=ASK)
         if not done.ok:
             return CheckResult(False, f"{name} cannot be looked up on {host}: {why_not(done.err())}")
         wrong = _wrong(entry, _changed(done.out()), host)

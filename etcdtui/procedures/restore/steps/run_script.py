@@ -199,21 +199,21 @@ def _gate(decided: RestoreDecision, lost: str, now: float | None = None) -> Gate
 # -- backup
 
 
-def _local(decided: RestoreDecision, world: StepContext) -> Path:
+def locate_backup(decided: RestoreDecision, context: StepContext) -> Path:
     """The folder of its files on this machine, now or after the download."""
     backup = decided.backup
-    return world.backup_locations.locate(backup.home) if backup.host else Path(backup.directory)
+    return context.backup_locations.locate(backup.home) if backup.host else Path(backup.directory)
 
 
 @deferred_work
-def _prove(world: StepContext, report: Reporter, decided: RestoreDecision) -> CheckResult:
-    backup, folder = decided.backup, _local(decided, world)
+def _prove(context: StepContext, report: Reporter, decided: RestoreDecision) -> CheckResult:
+    backup, folder = decided.backup, locate_backup(decided, context)
     if backup.host:
         fetch(
-            world.runner(backup.host),
+            context.runner(backup.host),
             [Source(f"{backup.directory}/{f.name}", f.size, f.sha256) for f in backup.files],
             folder,
-            sudo=world.layout_of(backup.host).sudo,
+            sudo=context.layout_of(backup.host).sudo,
             progress=report.moved,
             cancelled=report.cancelled,
         )
@@ -232,7 +232,7 @@ def _prove(world: StepContext, report: Reporter, decided: RestoreDecision) -> Ch
     told = (backup.snapshot.sha256, backup.resources.sha256)
     if (proof.sha256, resources.sha256) != told:
         return CheckResult(False, f"The files in {folder} are not the ones of the manifest: another SHA-256.")
-    whose = identify(proof.facts, RunningCluster(openshift=world.view().openshift))
+    whose = identify(proof.facts, RunningCluster(openshift=context.view().openshift))
     if whose.foreign:
         correct(folder / backup.snapshot.name, proof)  # so that no other plan uses it
         return CheckResult(False, f"{backup.snapshot.name} is not restored. {whose.sentence}")
@@ -240,21 +240,25 @@ def _prove(world: StepContext, report: Reporter, decided: RestoreDecision) -> Ch
 
 
 @deferred_work
-def _deliver(world: StepContext, report: Reporter, decided: RestoreDecision) -> CheckResult:
+def _deliver(context: StepContext, report: Reporter, decided: RestoreDecision) -> CheckResult:
     backup, recovery = decided.backup, decided.recovery
-    runner, sudo, folder = world.runner(recovery.host), recovery.layout.sudo, _local(decided, world)
+    runner, sudo, folder = (
+        context.runner(recovery.host),
+        recovery.layout.sudo,
+        locate_backup(decided, context),
+    )
     for file in backup.files if backup.host == recovery.host else ():
         words = ("sh", "-c", _COPY, "etcdtui-copy", f"{backup.directory}/{file.name}", decided.folder)
         runner.run((*sudo, *words), timeout=COPY)
     copy_to_host(runner, sudo, backup.files, folder, decided.folder, report)
-    return exactly_the_pair(decided)(world)
+    return exactly_the_pair(decided)(context)
 
 
 @precheck(Refusal.FILE_CHANGED)
-def exactly_the_pair(world: StepContext, decided: RestoreDecision) -> CheckResult:
+def exactly_the_pair(context: StepContext, decided: RestoreDecision) -> CheckResult:
     """The folder on the recovery host contains the two verified files, unchanged, and nothing else."""
     recovery, host = decided.recovery, decided.recovery.host
-    runner, sudo = world.runner(host), recovery.layout.sudo
+    runner, sudo = context.runner(host), recovery.layout.sudo
     done = runner.run((*sudo, "sh", "-c", _LIST, "etcdtui-list", decided.folder), timeout=ASK)
     there = set(done.out().splitlines())
     wanted = {file.name for file in decided.backup.files}
@@ -294,10 +298,10 @@ def _copied(decided: RestoreTargets) -> Changed:
 
 
 @precheck(Refusal.FILE_CHANGED)
-def safety_copy_matches(world: StepContext, decided: RestoreTargets) -> CheckResult:
+def safety_copy_matches(context: StepContext, decided: RestoreTargets) -> CheckResult:
     """The safety copy exists, and matches the original data if that still exists."""
     recovery, host = decided.recovery, decided.recovery.host
-    state = state_of(decided, recovery, world)
+    state = state_of(decided, recovery, context)
     if any(stray != decided.file_left_in_data_dir for stray in state.strays):
         return CheckResult(
             False,
@@ -305,7 +309,7 @@ def safety_copy_matches(world: StepContext, decided: RestoreTargets) -> CheckRes
             "Move them elsewhere, then try again.",
             code=Refusal.FILE_CHANGED,
         )
-    if state.data and heard(world.output_of(SCRIPT_STEP)).restoring:
+    if state.data and heard(context.output_of(SCRIPT_STEP)).restoring:
         return CheckResult(
             False,
             f"{recovery.data} on {host} is already that of this restore: the script is not run over it. "
@@ -327,7 +331,7 @@ def safety_copy_matches(world: StepContext, decided: RestoreTargets) -> CheckRes
                 code=Refusal.FILE_CHANGED,
             )
         return CheckResult(True, f"{host} has no etcd data to copy.", {"no_data": True})
-    runner, sudo = world.runner(host), recovery.layout.sudo
+    runner, sudo = context.runner(host), recovery.layout.sudo
     if not state.data:
         return CheckResult(True, f"The data of {host} is kept in {decided.safety_copy}.")
     try:
@@ -352,9 +356,9 @@ def safety_copy_matches(world: StepContext, decided: RestoreTargets) -> CheckRes
 
 
 @deferred
-def ran_through(world: StepContext, decided: RestoreTargets, script: str) -> CheckResult:
+def ran_through(context: StepContext, decided: RestoreTargets, script: str) -> CheckResult:
     """The script's output shows that it completed; exit code 0 alone proves nothing."""
-    told = heard(world.output_of(SCRIPT_STEP))
+    told = heard(context.output_of(SCRIPT_STEP))
     host = decided.recovery.host
     if not told.restoring or told.trouble:
         why = told.trouble or "it never started the restore pod"

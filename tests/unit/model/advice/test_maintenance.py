@@ -24,8 +24,8 @@ from etcdtui.model.backups.locations import HERE, BackupCopy, Location, Location
 from etcdtui.model.backups.manifest import File, Manifest
 from etcdtui.model.backups.verification import Check, Outcome
 from etcdtui.model.cluster.health import judge
-from etcdtui.model.cluster.latency import LatencySeries
 from etcdtui.model.cluster.lock import Lock
+from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.platform import ApiFacts, NodeFacts, NodeUpdate, OperatorFacts, PodFacts, PoolFacts
 from etcdtui.model.cluster.topology import tolerance
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from etcdtui.model.advice.member_removal import mark_verdict, may_add
 from etcdtui.model.cluster.health import Level, MemberState, judge
-from etcdtui.model.cluster.latency import LatencySeries
+from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.view import ClusterView, EndpointView, Transport
 from etcdtui.model.members import Member, MemberList
 from etcdtui.model.problems import Fault

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdtui.model.cluster.health import Level, MemberState, is_slow, judge
-from etcdtui.model.cluster.latency import LatencySeries, ReadTimes
+from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.member_state import RECENT
 from etcdtui.model.cluster.platform import ApiFacts, Condition, NodeFacts, OperatorWord
 from etcdtui.model.cluster.view import ClusterView, EndpointView

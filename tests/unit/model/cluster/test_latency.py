@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdtui.model.cluster.latency import KEPT, LatencySeries, percentile
+from etcdtui.model.cluster.measurements.latency import KEPT, LatencySeries, percentile
 
 SAMPLES = st.lists(st.floats(min_value=0, max_value=100), min_size=1, max_size=200)
 

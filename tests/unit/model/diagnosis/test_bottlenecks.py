@@ -5,9 +5,8 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.model.cluster.health import judge
-from etcdtui.model.cluster.latency import LatencySeries
-from etcdtui.model.cluster.probe import Probe
-from etcdtui.model.cluster.profile import (
+from etcdtui.model.cluster.measurements.latency import LatencySeries
+from etcdtui.model.cluster.measurements.profile import (
     AccountRequests,
     Audit,
     DeviceLoad,
@@ -21,7 +20,8 @@ from etcdtui.model.cluster.profile import (
     SlowRange,
     WriteSample,
 )
-from etcdtui.model.cluster.slowness import is_slow_cluster
+from etcdtui.model.cluster.measurements.slowness import is_slow_cluster
+from etcdtui.model.cluster.probe import Probe
 from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
 from etcdtui.model.diagnosis.causes import Cause, Sure
 from etcdtui.model.diagnosis.report import examine

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from etcdtui.etcd.log_signatures import recognise
 from etcdtui.model.cluster.health import judge
-from etcdtui.model.cluster.latency import LatencySeries
+from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.platform import Certificate, DiskSpace, NodeFacts, TimeSource
 from etcdtui.model.cluster.probe import (
     ContainerSeen,

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from etcdtui.model.cluster.health import Level, judge
-from etcdtui.model.cluster.latency import LatencySeries
+from etcdtui.model.cluster.measurements.latency import LatencySeries
+from etcdtui.model.cluster.measurements.recorded import FiringAlert, Recorded
 from etcdtui.model.cluster.member_state import is_slow
-from etcdtui.model.cluster.recorded import FiringAlert, Recorded
 from etcdtui.model.cluster.view import ClusterView, EndpointView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.alerts import Alert

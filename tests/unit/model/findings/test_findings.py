@@ -10,7 +10,7 @@ import pytest
 from etcdtui.model.backups.host_files import FoundFile
 from etcdtui.model.cluster.certificate_expiry import expiring
 from etcdtui.model.cluster.health import Level, judge
-from etcdtui.model.cluster.latency import LatencySeries
+from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.platform import (
     Certificate,
     DiskSpace,

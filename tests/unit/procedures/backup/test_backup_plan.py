@@ -11,7 +11,7 @@ import pytest
 from etcdtui.errors import NotAllowed, Unreachable
 from etcdtui.model.backups.locations import Location, LocationKind, LocationView
 from etcdtui.model.backups.retention import Rule
-from etcdtui.model.cluster.latency import LatencySeries
+from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.platform import DiskSpace, HostFacts, NodeFacts, OperatorFacts, PodFacts
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
 from etcdtui.model.members import DiskMetrics, MemberList

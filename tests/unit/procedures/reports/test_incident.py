@@ -11,7 +11,7 @@ import pytest
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.health import judge
-from etcdtui.model.cluster.history import FAILED, Event, Figure, History
+from etcdtui.model.cluster.measurements.history import FAILED, Event, Figure, History
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Severity

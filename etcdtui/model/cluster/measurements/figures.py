@@ -3,8 +3,14 @@
 from __future__ import annotations
 
 from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.history import FAILED, Event, Figure
-from etcdtui.model.cluster.latency import COMMIT_ADVICE, COMMIT_ALERT, FSYNC_ADVICE, FSYNC_ALERT, RTT_ALERT
+from etcdtui.model.cluster.measurements.history import FAILED, Event, Figure
+from etcdtui.model.cluster.measurements.latency import (
+    COMMIT_ADVICE,
+    COMMIT_ALERT,
+    FSYNC_ADVICE,
+    FSYNC_ALERT,
+    RTT_ALERT,
+)
 from etcdtui.model.cluster.member_state import SLOW_READ
 from etcdtui.text import milliseconds, size
 

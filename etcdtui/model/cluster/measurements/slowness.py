@@ -2,7 +2,13 @@
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.latency import COMMIT_ALERT, FSYNC_ALERT, RTT_ADVICE, SLOW_FLUSH, percentile
+from etcdtui.model.cluster.measurements.latency import (
+    COMMIT_ALERT,
+    FSYNC_ALERT,
+    RTT_ADVICE,
+    SLOW_FLUSH,
+    percentile,
+)
 from etcdtui.model.cluster.member_state import (
     DENYING,
     SLOW_READ,

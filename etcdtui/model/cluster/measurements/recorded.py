@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from etcdtui.model.cluster.history import History
+from etcdtui.model.cluster.measurements.history import History
 from etcdtui.model.readings import Reading
 
 HOUR = 3600.0
