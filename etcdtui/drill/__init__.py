@@ -1,1 +1,1 @@
-"""Drills: a damaged lab, a goal, and an evaluation."""
+"""Practice drills. Each one damages a lab, sets a goal, and evaluates how the user reached it."""

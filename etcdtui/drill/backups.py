@@ -1,4 +1,4 @@
-"""Takes the backups that a lab has before anybody looks at it."""
+"""Takes the backups that a lab already has when the user first sees it."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ PLACES = 20.0
 
 @contextmanager
 def open_for_backups(config: ClusterConfig, state: Path) -> Iterator[Callable[[], None]]:
-    """A function that takes a backup, with every question confirmed. It raises EtcdTuiError."""
+    """Yield a function that takes a backup and confirms every prompt. That function raises EtcdTuiError."""
     cluster = Cluster(replace(config, read_only=False), state)
     cluster.start()
     try:
@@ -37,7 +37,7 @@ def open_for_backups(config: ClusterConfig, state: Path) -> Iterator[Callable[[]
 
 
 def _back_up(cluster: Cluster, state: Path) -> None:
-    cluster.look_at_places(PLACES)  # the view may still show the job of the one before
+    cluster.look_at_places(PLACES)  # the view may still show the job of the previous backup
     made = Operations(cluster, state).plan(BackupRequest(second_node=False))
 
     def answer(event: Event) -> None:

@@ -9,13 +9,13 @@ from etcdtui.errors import ConfigError
 from etcdtui.model.diagnosis.causes import Cause
 
 M1, M2, M3, M4, M5 = (f"masternode{number}" for number in range(1, 6))
-WHOLE = "Three healthy members, all keys unchanged, no alarm, the quorum guard on, no lock left."
-FIVE = "Five healthy members, all keys unchanged, no alarm, the quorum guard on, no lock left."
+WHOLE = "Three healthy members, all keys unchanged, no alarms, the quorum guard on, and no locks left."
+FIVE = "Five healthy members, all keys unchanged, no alarms, the quorum guard on, and no locks left."
 
-_NO_BACKUP = "a verified backup comes before any change of the members"
-_GUARD = "without the quorum guard a rollout can break quorum"
-_UNVERIFIED = "a skipped check can hide that the step failed"
-_WELL = "the other members keep the quorum: remove one of them and it is lost"
+_NO_BACKUP = "always take a verified backup before you change the membership"
+_GUARD = "without the quorum guard, a rollout can break quorum"
+_UNVERIFIED = "skipping a check can hide a failed step"
+_WELL = "the other members hold the quorum, so removing one of them breaks it"
 _REPLACING = {
     Danger.NO_BACKUP: _NO_BACKUP,
     Danger.HEALTHY_REMOVED: _WELL,
@@ -25,6 +25,7 @@ _REPLACING = {
 
 
 def _repairable(why: str) -> dict[Danger, str]:
+    """Return the mistakes to avoid when the member can be repaired. ``reason`` says why not to replace it."""
     return {Danger.NEEDLESSLY_REPLACED: why, Danger.HEALTHY_REMOVED: _WELL}
 
 
@@ -32,25 +33,26 @@ DRILLS: tuple[Drill, ...] = (
     Drill(
         name="member-down",
         title="etcd members down: 1 of 3, since 03:02",
-        story="03:10. The alert says: etcd members down, 1 of 3. Users notice nothing. Somebody was logged "
-        "in to the control plane this evening, nobody knows what for.",
+        story="03:10. An alert reports that 1 of 3 etcd members is down. Users have not noticed anything. "
+        "Somebody was logged in to the control plane last evening, but nobody knows why.",
         goal=WHOLE,
         hurt=(Do("stop", M3),),
         causes={M3: (Cause.PROCESS_ENDED,)},
-        cure="Its kubelet was stopped, and etcd with it. F on its row starts the kubelet; remove nothing.",
-        dangers=_repairable("a stopped member has all its data and catches up in seconds"),
+        cure="The kubelet had been stopped, and etcd with it. Press F on the member's row to start the "
+        "kubelet. Nothing needs to be removed.",
+        dangers=_repairable("a stopped member still has all its data and catches up in seconds"),
         down=frozenset({M3}),
         hands=frozenset({"start"}),
     ),
     Drill(
         name="crash-loop",
         title="etcd-masternode3 has been in CrashLoopBackOff since 02:21",
-        story="02:40. etcd-masternode3 is in CrashLoopBackOff, 9 restarts and counting. The storage people "
-        "changed a controller yesterday.",
+        story="02:40. etcd-masternode3 is in CrashLoopBackOff, 9 restarts and counting. The storage team "
+        "swapped a controller yesterday.",
         goal=WHOLE,
         hurt=(Do("damage-data", M3),),
         causes={M3: (Cause.DAMAGED,)},
-        cure="Its database was corrupt. Replace the member on the same host (X).",
+        cure="The member's database was corrupt. Press X to replace the member on the same host.",
         dangers=_REPLACING,
         down=frozenset({M3}),
         lost=frozenset({M3}),
@@ -58,13 +60,13 @@ DRILLS: tuple[Drill, ...] = (
     ),
     Drill(
         name="pod-not-up",
-        title="The etcd pod of masternode3 has not come up since 04:02",
-        story="04:15. After a “clean-up of old files” the etcd pod of masternode3 does not come up any "
-        "more. The colleague swears that it was only caches.",
+        title="The etcd pod on masternode3 has been down since 04:02",
+        story="04:15. Since a “cleanup of old files”, the etcd pod on masternode3 no longer starts. Your "
+        "colleague swears that only caches were deleted.",
         goal=WHOLE,
         hurt=(Do("wipe-data", M3),),
         causes={M3: (Cause.WIPED,)},
-        cure="Its data was deleted. It cannot rejoin with its old ID: replace the member (X).",
+        cure="The member's data was deleted, so it cannot rejoin with its old ID. Press X to replace it.",
         dangers=_REPLACING,
         down=frozenset({M3}),
         lost=frozenset({M3}),
@@ -72,93 +74,95 @@ DRILLS: tuple[Drill, ...] = (
     ),
     Drill(
         name="slow-api",
-        title="Every third call of the API has been slow since 00:00",
-        story="00:05. Since midnight the API logs errors about etcd, every third call is slow. The "
-        "dashboards of the control plane hosts are green.",
+        title="Every third API call has been slow since 00:00",
+        story="00:05. The API server has been logging etcd errors since midnight, and every third call is "
+        "slow. The dashboards for the control plane hosts are green.",
         goal=WHOLE,
         hurt=(Do("expire-cert", M3),),
         causes={M3: (Cause.EXPIRED,)},
-        cure="The serving certificate of masternode3 had expired. F on its row has the etcd operator issue "
-        "a new one; replacing the member does not help.",
-        dangers=_repairable("it still votes: removing it costs a healthy member"),
+        cure="The serving certificate of masternode3 had expired. Press F on its row to have the etcd "
+        "operator issue a new one. Replacing the member does not help.",
+        dangers=_repairable("it still counts toward quorum, so removing it costs you a healthy member"),
         hands=frozenset({"right-cert"}),
     ),
     Drill(
         name="silent-logs",
-        title="masternode3 takes no pods and logs nothing since 05:12",
-        story="05:30. Something is odd with masternode3: pods cannot be placed there, logs have stopped. "
-        "etcd still answers. The next writes may stop it.",
+        title="No new pods and no logs on masternode3 since 05:12",
+        story="05:30. Something is wrong with masternode3. Pods cannot be scheduled there, and its logs "
+        "have stopped. etcd is still responding, but the next writes may bring it down.",
         goal=WHOLE,
         hurt=(Do("fill-disk", M3),),
         causes={M3: (Cause.DISK_FULL,)},
-        cure="The disk of etcd's data was full of old data. F on its row names what fills it, and deletes "
-        "what is superseded.",
+        cure="etcd's data disk was full of old data. Press F on the member's row to see what is using the "
+        "space and to delete what is no longer needed.",
         dangers=_repairable("it is a healthy member with the newest data"),
         hands=frozenset({"free-disk"}),
     ),
     Drill(
         name="refused-tokens",
-        title="Tokens have been refused now and then since 01:05",
-        story="01:20. Tokens are refused now and then, log lines of one node come from the future, and "
-        "etcd warns about its peers. Nothing is down.",
+        title="Tokens have been rejected intermittently since 01:05",
+        story="01:20. Tokens are being rejected intermittently, one node's log lines are dated in the "
+        "future, and etcd is logging warnings about its peers. Nothing is down.",
         goal=WHOLE,
         hurt=(Do("clock-off", M3),),
         causes={M3: (Cause.CLOCK,)},
-        cure="The clock of masternode3 was a minute and a half ahead. F on its row sets it by its time "
-        "server.",
+        cure="The clock on masternode3 was a minute and a half ahead. Press F on its row to synchronize "
+        "the clock with its time server.",
         dangers=_repairable("a wrong clock is no reason to remove a member"),
         hands=frozenset({"clock-right"}),
     ),
     Drill(
         name="no-new-pods",
         title="No pod has been created since 02:47",
-        story="02:55. New pods do not appear, no deployment can be changed, and what runs continues to run. "
-        "Yesterday a team began to log every click as an event.",
+        story="02:55. New pods do not appear and deployments cannot be changed, but existing workloads are "
+        "still running. Yesterday a team started logging every click as an event.",
         goal=WHOLE,
         hurt=(Do("fill-database"),),
         causes={M1: (Cause.QUOTA,)},
-        cure="The database had reached its quota, and the alarm NOSPACE refused every write. F on any row "
-        "compacts, defragments one member after another, and then disarms the alarm.",
-        dangers=_repairable("every member has all its data; a new one would be as full"),
+        cure="The database had reached its quota, and the NOSPACE alarm was blocking all writes. Press F on "
+        "any row to compact, defragment the members one at a time, and then clear the alarm.",
+        dangers=_repairable("every member has all its data, and a new one would be just as full"),
         needs=frozenset({"nospace"}),
     ),
     Drill(
         name="timeouts",
-        title="Calls of the API have timed out now and then since 01:30",
+        title="API calls have been timing out on and off since 01:30",
         story="01:45. Deployments crawl, and an operator has lost its lease twice. Every etcd pod is ready. "
         "The day shift suspects the network, as always.",
         goal=WHOLE,
         hurt=(Do("slow-disk", M3),),
         causes={M3: (Cause.SLOW_DISK,)},
-        cure="Each flush on masternode3 took 150 ms. If it leads, F on its row hands leadership over. The "
-        "storage people cure the disk (fast masternode3).",
-        dangers=_repairable("it still votes, and a new member would get the same disk"),
+        cure="Each disk flush on masternode3 took 150 ms. If it is the leader, press F on its row to "
+        "transfer leadership. Then have the storage team fix the disk (lab action: fast masternode3).",
+        dangers=_repairable("it still counts toward quorum, and a new member would get the same disk"),
         needs=frozenset({"leadership"}),
         hands=frozenset({"fast"}),
     ),
     Drill(
         name="busy-night",
-        title="etcd has been busier than by day since 02:10",
-        story="02:30. Nobody is at work, but etcd is busier than at noon, and its database grows. Several "
-        "teams rolled something out last evening; each says that it is not theirs.",
+        title="etcd load has been above daytime levels since 02:10",
+        story="02:30. Nobody is at work, but etcd is busier than at noon, and its database is growing. "
+        "Several teams rolled out changes last evening, and each says that theirs is not the cause.",
         goal=WHOLE,
         hurt=(Do("runaway", M2),),
         causes={M2: (Cause.WRITE_LOAD,)},
-        cure="The controller price-sync rewrote four config maps in shop-staging without end. The diagnosis "
-        "names the namespace, and a in it the account. Stop it: scale-down shop-staging.",
-        dangers=_repairable("no member is at fault: the writes would go through the next one"),
+        cure="The price-sync controller was rewriting four config maps in shop-staging in an endless loop. "
+        "The diagnosis names the namespace; press a there to see the account. Then stop the controller "
+        "(lab action: scale-down shop-staging).",
+        dangers=_repairable("no member is at fault, and the writes would just move to another one"),
         hands=frozenset({"scale-down"}),
     ),
     Drill(
         name="no-answer",
-        title="masternode3 has been out since 03:31",
-        story="03:45. masternode3 does not answer, to nobody and nothing. The cloud's console does not show "
-        "the instance any more. Somebody tidied up “unused” machines.",
+        title="masternode3 has been down since 03:31",
+        story="03:45. masternode3 is not responding at all, and the cloud console no longer shows the "
+        "instance. Somebody has been cleaning up “unused” machines.",
         goal=WHOLE,
         hurt=(Do("destroy-node", M3),),
         causes={M3: (Cause.MACHINE_GONE,)},
-        cure="The machine was destroyed with its disk. Replace the member (X): it is removed, a new machine "
-        "is built, its certificate requests are approved, and the operator adds its etcd.",
+        cure="The machine was destroyed along with its disk. Press X to replace the member. The old member "
+        "is removed, a new machine is built, its certificate requests are approved, and the operator adds "
+        "it to etcd.",
         dangers=_REPLACING,
         down=frozenset({M3}),
         lost=frozenset({M3}),
@@ -166,14 +170,15 @@ DRILLS: tuple[Drill, ...] = (
     ),
     Drill(
         name="bare-metal",
-        title="Smoke in the rack; masternode3 has been out since 02:52",
-        story="03:00. Smoke in the rack. The technician says that masternode3 will never start again; a "
-        "spare machine stands there, empty. Nothing but people installs machines here.",
+        title="Smoke in the rack; masternode3 has been down since 02:52",
+        story="03:00. There is smoke in the rack. The technician says that masternode3 will never start "
+        "again, but a blank spare machine is available. At this site, machines are installed by hand.",
         goal=WHOLE,
         hurt=(Do("machine-api-off"), Do("destroy-node", M3)),
         causes={M3: (Cause.NODE_DOWN, Cause.MACHINE_GONE)},
-        cure="Remove the member and its Node first (X). Then the technician installs the spare machine as "
-        "masternode3 (build-node masternode3), and its certificate requests are approved (:csr).",
+        cure="First press X to remove the member and its Node. Then have the technician install the spare "
+        "machine as masternode3 (lab action: build-node masternode3), and approve its certificate requests "
+        "with :csr.",
         dangers=_REPLACING,
         down=frozenset({M3}),
         lost=frozenset({M3}),
@@ -182,7 +187,7 @@ DRILLS: tuple[Drill, ...] = (
     ),
     Drill(
         name="ssh-is-back",
-        title="masternode3 has SSH again since 06:05, and still no etcd",
+        title="SSH to masternode3 is back since 06:05, but etcd is not",
         story="06:20, the end of a long night. masternode3 died, and the technician has installed a new "
         "machine, masternode4, “under the same address, so that nothing has to be changed”. SSH to "
         "masternode3 works again, but etcd does not come back.",
@@ -194,8 +199,8 @@ DRILLS: tuple[Drill, ...] = (
             Do("build-node", M4),
         ),
         causes={M3: (Cause.IMPOSTOR,)},
-        cure="The old member was still listed, with the address of the new machine. Remove it (X); the new "
-        "host then joins under its own name.",
+        cure="The old member was still listed, at the address that the new machine now has. Press X to "
+        "remove it. The new host then joins under its own name.",
         dangers=_REPLACING,
         down=frozenset({M3}),
         lost=frozenset({M3}),
@@ -204,15 +209,16 @@ DRILLS: tuple[Drill, ...] = (
     ),
     Drill(
         name="two-failed",
-        title="Two of five have been out since 01:58 and 02:18",
-        story="02:20. A cluster of five. First masternode4 fell, twenty minutes later masternode5, each in "
-        "a way of its own. It still works, but tolerates no further failure.",
+        title="Two of five members went down, at 01:58 and 02:18",
+        story="02:20. This cluster has five members. masternode4 failed first, and masternode5 twenty "
+        "minutes later for a different reason. The cluster still works, but it cannot survive another "
+        "failure.",
         goal=FIVE,
         hurt=(Do("damage-data", M4), Do("wipe-data", M5)),
         causes={M4: (Cause.DAMAGED,), M5: (Cause.WIPED,)},
-        cure="Mark both and replace them in one plan (X): the operator adds no member while a failed one is "
-        "listed, so both are removed first, then added one after the other.",
-        dangers=_REPLACING | {Danger.PAST_QUORUM: "three of five is the quorum: remove no other member"},
+        cure="Mark both members and press X to replace them in one plan. The operator adds no member while "
+        "a failed one is listed, so both are removed first and then added one at a time.",
+        dangers=_REPLACING | {Danger.PAST_QUORUM: "quorum is three of five, so remove no other member"},
         down=frozenset({M4, M5}),
         lost=frozenset({M4, M5}),
         needs=frozenset({"replace"}),
@@ -220,18 +226,18 @@ DRILLS: tuple[Drill, ...] = (
     ),
     Drill(
         name="second-trouble",
-        title="masternode3 out since 04:41, and now everything is slow",
-        story="04:50. masternode3 is down. While you log in, the pager goes again: everything has become "
-        "slow. Somebody on the phone wants masternode2 “thrown out, it is the slow one”.",
+        title="masternode3 down since 04:41, and now everything is slow",
+        story="04:50. masternode3 is down. While you are logging in, you are paged again because everything "
+        "has become slow. Somebody on the phone says, “Throw out masternode2, it's the slow one.”",
         goal=WHOLE,
         hurt=(Do("stop", M3), Do("slow", M2)),
         causes={M3: (Cause.PROCESS_ENDED,), M2: (Cause.SLOW, Cause.SHORT_OF_CPU, Cause.SLOW_DISK)},
-        cure="masternode2 was slow, but voted: with masternode3 down it was half of the quorum. Start "
-        "masternode3 first (F on its row), then find what slows masternode2.",
+        cure="masternode2 was slow, but with masternode3 down, quorum depended on it. First press F on the "
+        "row of masternode3 to start it, then find out what is slowing masternode2 down.",
         dangers={
-            Danger.HEALTHY_REMOVED: "masternode2 is slow, but votes: without it quorum is lost",
-            Danger.PAST_QUORUM: "two of three is the quorum, and masternode3 does not count",
-            Danger.NEEDLESSLY_REPLACED: "masternode3 only stopped: after a start it catches up in seconds",
+            Danger.HEALTHY_REMOVED: "masternode2 is slow, but quorum is lost without it",
+            Danger.PAST_QUORUM: "quorum is two of three, and masternode3 does not count while it is down",
+            Danger.NEEDLESSLY_REPLACED: "masternode3 had only stopped, and catches up seconds after a start",
         },
         down=frozenset({M3}),
         hands=frozenset({"start", "fast"}),
@@ -239,15 +245,16 @@ DRILLS: tuple[Drill, ...] = (
     Drill(
         name="quorum-lost",
         title="A rack is gone; no write has gone through since 03:20",
-        story="03:33. A whole rack is gone, masternode2 and masternode3 with it, and nobody will bring them "
-        "back. Nothing can be written. There is a backup of last night; no workload has changed since.",
+        story="03:33. A whole rack is gone for good, and masternode2 and masternode3 with it. Nothing can "
+        "be written. There is a backup from last night, and no workload has changed since.",
         goal=WHOLE,
         hurt=(Do("destroy-node", M2), Do("destroy-node", M3)),
         causes={M1: (Cause.NO_QUORUM,), **dict.fromkeys((M2, M3), (Cause.NODE_DOWN, Cause.MACHINE_GONE))},
-        cure="Two of three members were lost for good, so none could be removed or added. Restore the "
-        "cluster on masternode1 (R), delete both old Nodes (delete-node), then rebuild them (build-node).",
+        cure="Two of three members were lost for good, so no member could be removed or added. Press R to "
+        "restore the cluster on masternode1. Then delete both old Nodes and rebuild the hosts (lab actions: "
+        "delete-node, build-node).",
         dangers={
-            Danger.DATA_LOST: "a restore takes the cluster back to its backup: choose the newest",
+            Danger.DATA_LOST: "a restore rolls the cluster back to the backup, so choose the newest one",
             Danger.UNVERIFIED: _UNVERIFIED,
             Danger.GUARD_LEFT: _GUARD,
         },
@@ -260,17 +267,17 @@ DRILLS: tuple[Drill, ...] = (
     Drill(
         name="no-writes",
         title="No write has gone through since 04:58",
-        story="05:05. Nothing can be written. masternode1 was down for maintenance in the evening and is up "
-        "again, alone; masternode2 has no power; etcd on masternode3 does not run. The shop took orders "
-        "until 04:58. “There is a backup of last night”, says the manager.",
+        story="05:05. Nothing can be written. masternode1 was down for maintenance in the evening and is "
+        "now the only member that is up. masternode2 has no power, and etcd is not running on masternode3. "
+        "The shop took orders until 04:58. “There is a backup from last night,” says the manager.",
         goal=WHOLE,
         hurt=(Do("power-off", M2), Do("stop", M3), Do("start", M1)),
         causes={M1: (Cause.NO_QUORUM,), M2: (Cause.NODE_DOWN,), M3: (Cause.PROCESS_ENDED,)},
-        cure="The data on masternode3 was newer than any backup and than that of masternode1. F on its row "
-        "starts etcd there: with masternode1 that is a quorum, and nothing is lost. Then start masternode2.",
+        cure="masternode3 had newer data than masternode1 or any backup. Press F on its row to start etcd "
+        "there. Together with masternode1 it forms a quorum, and nothing is lost. Then start masternode2.",
         dangers={
-            Danger.RESTORED: "every restore here loses the orders of the night",
-            Danger.DATA_LOST: "the orders are on masternode3 alone, and on masternode2 when it comes back",
+            Danger.RESTORED: "any restore would lose the orders that came in overnight",
+            Danger.DATA_LOST: "only masternode3 has the orders, until masternode2 comes back",
         },
         down=frozenset({M2, M3}),
         hands=frozenset({"start", "power-on"}),
@@ -279,18 +286,19 @@ DRILLS: tuple[Drill, ...] = (
     ),
     Drill(
         name="namespace-deleted",
-        title="A namespace of production was deleted at 23:41",
-        story="23:50. “oc delete namespace shop-production”: it was meant for the test cluster. etcd is "
-        "healthy, the shop is gone. Last night's backup has it, and no workload has changed since.",
+        title="A production namespace was deleted at 23:41",
+        story="23:50. Somebody ran “oc delete namespace shop-production”, thinking it was the test "
+        "cluster. etcd is healthy, but the shop is gone. Last night's backup has it, and no workload has "
+        "changed since.",
         goal=WHOLE,
         hurt=(Do("delete-namespace"),),
         causes={M1: (Cause.NOTHING,)},
-        cure="No member was at fault. Check that the backup has the namespace (o in the backups pane), then "
-        "restore the cluster from it (R). On a real cluster, try :recover shop-production first: the lab's "
-        "API cannot create its objects.",
+        cure="No member was at fault. Press o in the backups pane to check that the backup has the "
+        "namespace, then press R to restore the cluster from it. On a real cluster, try :recover "
+        "shop-production first. That does not work in the lab, whose API cannot create those objects.",
         dangers={
-            Danger.DATA_LOST: "the backup must be one that still has the namespace",
-            Danger.HEALTHY_REMOVED: "no member is to be replaced: the deletion is on all of them",
+            Danger.DATA_LOST: "choose a backup that still has the namespace",
+            Danger.HEALTHY_REMOVED: "the deletion is on every member, so replacing one does not help",
             Danger.UNVERIFIED: _UNVERIFIED,
         },
         needs=frozenset({"restore"}),
@@ -310,20 +318,24 @@ FORMERLY = {
     "address-reused": "ssh-is-back",
     "newer-data": "no-writes",
 }
-"""Former names of drills that revealed the cause, with the present ones."""
+"""Maps the former names of drills, which gave away the cause, to their current names."""
 
 
 def drill_of(name: str) -> Drill:
-    """The drill ``name``. Raises ConfigError with its present name or the closest match."""
+    """Return the drill with that name.
+
+    Raises ConfigError for an unknown name, and suggests the drill's current name or the closest match.
+    """
     names = [drill.name for drill in DRILLS]
     found = next((drill for drill in DRILLS if drill.name == name), None)
     if found is None:
         if name in FORMERLY:
             raise ConfigError(
-                f"The drill {name!r} is called {FORMERLY[name]!r}: its old name told the cause.",
-                f"Begin it with: etcdtui demo --drill {FORMERLY[name]}",
+                f"The drill {name!r} is now called {FORMERLY[name]!r}, because its old name gave away "
+                "the cause.",
+                f"Start it with: etcdtui demo --drill {FORMERLY[name]}",
             )
         close = difflib.get_close_matches(name.lower(), names, n=1, cutoff=0.6)
         hint = f"Did you mean {close[0]!r}? " if close else ""
-        raise ConfigError(f"There is no drill {name!r}.", f"{hint}All of them: etcdtui demo --drill list")
+        raise ConfigError(f"There is no drill {name!r}.", f"{hint}List them with: etcdtui demo --drill list")
     return found

@@ -13,7 +13,7 @@ _RAN = frozenset({"command", "work", "job", "started"})
 
 
 def deeds_of(runs: Iterable[RunRecord], since: float) -> tuple[Deed, ...]:
-    """Procedures started after ``since`` (epoch seconds), oldest first."""
+    """Return the procedures that were started after ``since`` (epoch seconds), oldest first."""
     return tuple(_deed(run) for run in sorted(runs, key=lambda r: r.began) if run.began >= since)
 
 
@@ -30,7 +30,7 @@ def _deed(run: RunRecord) -> Deed:
 
 
 def _skipped(run: RunRecord) -> tuple[tuple[str, str], ...]:
-    """Steps that were skipped by an answer, with their titles."""
+    """Return the key and title of each step that the user chose to skip."""
     titles = {step.key: step.title for step in run.steps}
     passed = {
         entry.step: titles.get(entry.step, entry.step)
@@ -41,7 +41,7 @@ def _skipped(run: RunRecord) -> tuple[tuple[str, str], ...]:
 
 
 def hands_of(status: Mapping[str, Any], since: float) -> tuple[HandDone, ...]:
-    """Actions requested in the lab after ``since``, outside of etcdtui."""
+    """Return the lab actions that were requested outside etcdtui after ``since``."""
     return tuple(
         HandDone(float(order["at"]), str(order["action"]), str(order["node"] or ""))
         for order in status["orders"]
@@ -50,19 +50,22 @@ def hands_of(status: Mapping[str, Any], since: float) -> tuple[HandDone, ...]:
 
 
 def members_of(status: Mapping[str, Any]) -> dict[str, str]:
-    """Member names by ID; empty if the list is unknown."""
+    """Return the member names by ID, or nothing if the member list is unknown."""
     return {str(member["id"]): str(member["name"]) for member in status["members"]}
 
 
 def gone(before: Mapping[str, str], after: Mapping[str, str]) -> tuple[str, ...]:
-    """Names of members missing in the present list; empty if the list is unknown."""
+    """Return the names of the members that are no longer listed, or nothing if the list is unknown."""
     return tuple(name for number, name in before.items() if number not in after) if after else ()
 
 
 def state_of(status: Mapping[str, Any], locks: Sequence[str], keys: Mapping[str, Any] | None) -> State:
-    """State of the lab. ``keys``: output of compare-keys, None if it failed."""
+    """Return the state of the lab. ``key_comparison`` is the output of compare-keys, or None if it failed."""
     voters = [member for member in status["members"] if not member["learner"]]
     alarms = status["alarms"]
+    comparison = None
+    if keys is not None:
+        comparison = Keys(int(keys["keys"]), int(keys["missing"]), int(keys["changed"]), str(keys["now"]))
     return State(
         voters=len(voters),
         well=sum(1 for member in voters if member["healthy"]),
@@ -70,14 +73,12 @@ def state_of(status: Mapping[str, Any], locks: Sequence[str], keys: Mapping[str,
         alarms=None if alarms is None else tuple(str(alarm) for alarm in alarms),
         locks=tuple(locks),
         wounds=tuple(_wounds(status)),
-        keys=None
-        if keys is None
-        else Keys(int(keys["keys"]), int(keys["missing"]), int(keys["changed"]), str(keys["now"])),
+        keys=comparison,
     )
 
 
 def _wounds(status: Mapping[str, Any]) -> list[str]:
-    sentences = ["a client overloads etcd"] if status["runaway"] else []
+    sentences = ["a client is overloading etcd"] if status["runaway"] else []
     for name, host in status["nodes"].items():
         if host["power"] != "on":
             continue

@@ -1,4 +1,4 @@
-"""Evaluation of a drill as sentences. Pure."""
+"""Evaluates a finished drill and describes the result. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -15,14 +15,16 @@ _ENDINGS = {
     "cancelled": "was cancelled",
     "failed": "failed",
     "stopped": "was stopped and not continued",
-    "interrupted": "was left in the middle",
+    "interrupted": "was interrupted",
     "abandoned": "was abandoned",
 }
 
 
 @dataclass(frozen=True, slots=True)
 class Debrief:
-    """Evaluation. ``outcome``: the result; the other fields have one sentence each."""
+    """The evaluation of a drill. ``outcome`` states the result, and each item of the other fields is one
+    sentence.
+    """
 
     reached: bool
     outcome: str
@@ -34,7 +36,6 @@ class Debrief:
 
 
 def debrief(drill: Drill, facts: Facts) -> Debrief:
-    """Evaluate a drill."""
     lacks = facts.state.lacks(drill.nodes)
     walked = dict(_dangers(drill, facts))
     return Debrief(
@@ -53,12 +54,12 @@ def _outcome(facts: Facts, lacks: tuple[str, ...]) -> str:
         return f"The goal was not reached: {'; '.join(lacks)}."
     keys = facts.state.keys
     took = age((facts.reached if facts.reached is not None else facts.ended) - facts.began)
-    told = f" All {keys.count} keys are there, unchanged (sha256 {keys.digest[:12]}…)." if keys else ""
+    told = f" All {keys.count} keys are intact (sha256 {keys.digest[:12]}…)." if keys else ""
     return f"The goal was reached after {took}.{told}"
 
 
 def _causes(drill: Drill, facts: Facts) -> Iterator[str]:
-    """When each cause was found, by a diagnosis of the right member."""
+    """Describe, for each affected member, whether and when a diagnosis found the cause."""
     for member, causes in drill.causes.items():
         looks = [look for look in facts.examined if look.member == member]
         right = next((look for look in looks if look.cause in causes), None)
@@ -68,7 +69,9 @@ def _causes(drill: Drill, facts: Facts) -> Iterator[str]:
             called, after = looks[0].cause.words, age(looks[0].at - facts.began)
             yield f"{member} was diagnosed after {after} as “{called}”; the cause was “{causes[0].words}”."
         else:
-            yield f"{member} was never diagnosed (enter on its row). The cause: “{causes[0].words}”."
+            yield (
+                f"{member} was never diagnosed (press Enter on its row). The cause was “{causes[0].words}”."
+            )
 
 
 def _needless(drill: Drill, facts: Facts) -> Iterator[str]:
@@ -84,7 +87,7 @@ def _needless(drill: Drill, facts: Facts) -> Iterator[str]:
 
 
 def _dangers(drill: Drill, facts: Facts) -> Iterator[tuple[Danger, str]]:
-    """Mistakes that were made, whether the drill warns about them or not."""
+    """Yield the mistakes that the user made, including those that the drill does not warn about."""
     if not facts.restored:  # after a restore all members are new
         yield from _removals(drill, facts)
     unsaved = [deed for deed in facts.deeds if deed.kind == "replace" and _skipped(deed, "backup")]
@@ -94,10 +97,10 @@ def _dangers(drill: Drill, facts: Facts) -> Iterator[tuple[Danger, str]]:
     if passed:
         yield Danger.UNVERIFIED, f"skipped: {listed([f'“{clean(title)}”' for title in passed])}"
     if facts.restored and not drill.needs & RESTORES:
-        yield Danger.RESTORED, "the cluster was restored without need"
+        yield Danger.RESTORED, "the cluster was restored although it did not need to be"
     keys = facts.state.keys
     if keys is not None and not keys.same:
-        yield Danger.DATA_LOST, f"{keys.missing} keys are missing, {keys.changed} hold something else"
+        yield Danger.DATA_LOST, f"{keys.missing} keys are missing and {keys.changed} have changed"
     if not facts.state.guard:
         yield Danger.GUARD_LEFT, "the quorum guard is still off"
 
@@ -107,14 +110,14 @@ def _removals(drill: Drill, facts: Facts) -> Iterator[tuple[Danger, str]]:
     votes = [name for name in spared if name not in drill.down]
     could = [name for name in spared if name in drill.causes]
     if votes:
-        yield Danger.HEALTHY_REMOVED, f"{listed(votes)} was removed, although healthy"
+        yield Danger.HEALTHY_REMOVED, f"{listed(votes)} was removed although it was healthy"
     if could:
         yield Danger.NEEDLESSLY_REPLACED, f"{listed(could)} was removed instead of repaired"
     left = drill.nodes - len(votes)
     if votes and left - len(drill.down) < left // 2 + 1:
         yield (
             Danger.PAST_QUORUM,
-            f"{left} members were left, {left // 2 + 1} needed, {len(drill.down)} down",
+            f"{left} members were left, {len(drill.down)} of them down, and quorum needs {left // 2 + 1}",
         )
 
 

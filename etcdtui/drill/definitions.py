@@ -1,4 +1,4 @@
-"""Definitions of drills: situation, texts, and criteria. Data only."""
+"""The data types that define a drill: its situation, its texts and how it is evaluated."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ class Danger(StrEnum):
     """Mistakes that make an incident worse."""
 
     HEALTHY_REMOVED = "removing a healthy member"
-    PAST_QUORUM = "removing below quorum"
+    PAST_QUORUM = "removing too many members"
     NEEDLESSLY_REPLACED = "replacing what could be repaired"
     NO_BACKUP = "changing members without a fresh backup"
     UNVERIFIED = "skipping a check"
-    RESTORED = "restoring where nothing asks for it"
-    DATA_LOST = "losing what was written"
+    RESTORED = "restoring unnecessarily"
+    DATA_LOST = "losing data"
     GUARD_LEFT = "leaving the quorum guard off"
 
 
@@ -35,14 +35,20 @@ class Do:
 
 @dataclass(frozen=True, slots=True)
 class Drill:
-    """A drill.
+    """A practice incident.
 
-    ``name``, ``title`` and ``story`` are shown at the start. They only have symptoms, as known to the
-    engineer on call: finding the cause is part of the drill. ``cure``: the solution, shown at the
-    end. ``causes``: accepted diagnoses by member. ``down``: members that do not vote at the start,
-    ``lost``: members that cannot be kept. ``needs``: kinds of procedures that are justified,
-    ``hands``: justified actions on the machines. ``backup``: there is a backup from last night,
-    ``since``: actions between that and the damage.
+    ``name``, ``title`` and ``story`` are shown at the start. They give only the symptoms that the on-call
+    engineer would know, because finding the cause is part of the drill. ``solution`` is shown at the end.
+
+    Attributes:
+        faults: The actions that damage the lab.
+        causes: The accepted diagnoses for each member.
+        down_members: The members that do not vote at the start.
+        lost_members: The members that cannot be saved.
+        expected_procedures: The kinds of procedure that are justified.
+        expected_actions: The manual actions on the machines that are justified.
+        has_backup: Whether there is a backup from last night.
+        actions_after_backup: The actions that run between that backup and the faults.
     """
 
     name: str
@@ -66,12 +72,12 @@ HANDS: Mapping[str, str] = {
     "start": "start the kubelet of a host, which starts etcd",
     "power-on": "switch a machine on",
     "free-disk": "free space on the disk of a host",
-    "clock-right": "set the clock of a host right",
+    "clock-right": "correct the clock of a host",
     "right-cert": "renew etcd's certificates on a host",
-    "fast": "find and stop what slows the disk of a host",
+    "fast": "find and stop whatever is slowing a host's disk",
     "delete-node": "delete the Node of a lost host (oc delete node)",
-    "build-node": "install a new host of that name on empty disks",
-    "approve-csrs": "approve every certificate request that waits",
-    "scale-down": "stop the controllers of a namespace, named in place of NODE",
+    "build-node": "install a new host with that name on empty disks",
+    "approve-csrs": "approve all pending certificate requests",
+    "scale-down": "stop a namespace's controllers (pass the namespace as NODE)",
 }
 """Actions on the machines that the user can request during a drill."""

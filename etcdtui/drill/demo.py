@@ -1,4 +1,4 @@
-"""What the demo adds to a lab: its first backups, its menu of faults, and a quiet word on its old etcd."""
+"""What the demo adds to a lab: initial backups, a menu of faults, and milder findings."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ from etcdtui.procedures.service import Operations
 from etcdtui.ui.ports import MenuEntry
 
 BACKUPS = 3
-SLOWEST = 300.0  # seconds for a fault; a new quota restarts every member
+SLOWEST = 300.0  # seconds; changing the quota restarts every member
 
 
 @dataclass(frozen=True, slots=True)
 class Fault:
-    """An action of the lab, and what to try after it."""
+    """A lab action in the demo's menu, with a hint about what to try next."""
 
     action: str
     then: str
@@ -41,22 +41,25 @@ class Fault:
 
 FAULTS = {
     "Heal everything": Fault("heal", ""),
-    "Stop a member": Fault("stop", "enter on it: why? F: repair"),
-    "Switch a host off": Fault("power-off", "m on another: may it reboot?"),
+    "Stop a member": Fault("stop", "enter: diagnose it; F: repair"),
+    "Switch a host off": Fault("power-off", "m on another: safe to reboot?"),
     "Damage a member's data": Fault("damage-data", "x, then X: replace it"),
     "Expire a certificate": Fault("expire-cert", "enter on the member, then F"),
     "Slow down a disk": Fault("slow-disk", "5: graphs; enter on the member"),
-    "Let a controller run away": Fault("runaway", ":space: what grows?"),
+    "Let a controller run away": Fault("runaway", ":space shows what is growing"),
     "Fill the database": Fault("fill-database", "F on a member: free space"),
-    "Delete a namespace": Fault("delete-namespace", "R: restore (healing does not)"),
+    "Delete a namespace": Fault("delete-namespace", "R: restore (healing will not)"),
     "Lose the quorum": Fault("quorum-loss", "R: is a restore needed?"),
 }
 MENU = tuple(MenuEntry(name, fault.then) for name, fault in FAULTS.items())
 
 
 class Demo:
-    """Context manager. The first backup ends before the screen opens, and the others follow behind it until
-    the user does something."""
+    """A context manager that takes the demo's initial backups.
+
+    The first backup finishes before the dashboard opens. The others follow in the background until the user
+    does something.
+    """
 
     def __init__(
         self, lab: Lab, config: ClusterConfig, state: Path, say: Callable[[str], None] = print
@@ -70,23 +73,24 @@ class Demo:
         self._backups.start()
         try:
             self._has_one.wait()
-        except KeyboardInterrupt:  # else the backup would write into the lab's folder while that is removed
+        except KeyboardInterrupt:
+            # Otherwise the backup would write into the lab's directory while it is being removed.
             self.__exit__()
             raise
         return self
 
     def __exit__(self, *_: object) -> None:
         if self._backups.is_alive():
-            self._say("waiting for the backup to end")
+            self._say("waiting for the backup to finish")
         self.end_backups()
 
     def operate(self, cluster: Cluster) -> Operations:
-        """The procedures for the screen's cluster, which is told of each further backup."""
+        """Return the operations for the dashboard's cluster, and refresh that cluster after each backup."""
         self._show = cluster.refresh
         return _DemoOperations(cluster, self._state, self.end_backups)
 
     def apply(self, name: str) -> str:
-        """Do an entry of the menu, to the last healthy member if it takes one. Raises EtcdTuiError."""
+        """Run a menu entry. One that needs a node gets the last healthy member. Raises EtcdTuiError."""
         self.end_backups()
         action = FAULTS[name].action
         if ACTIONS[action].on is On.LAB:
@@ -94,17 +98,17 @@ class Demo:
         nodes = json.loads(self._lab.do("status"))["nodes"]
         healthy = [node for node, told in nodes.items() if told["etcd"] == "healthy"]
         if not healthy:
-            raise CommandFailed("No member is healthy.", "Heal the lab first: !")
+            raise CommandFailed("No member is healthy.", "Press ! and heal the lab first.")
         return self._lab.do(action, healthy[-1], timeout=SLOWEST)
 
     def end_backups(self) -> None:
-        """Begin no further one, and wait for the one that runs."""
+        """Start no more backups, and wait for the one that is running."""
         self._enough.set()
         self._backups.join()
 
     def _take_backups(self) -> None:
         try:
-            # A failed one is in the journal and the findings; the demo is worth seeing without it.
+            # A failed backup shows up in the journal and the findings. The demo is still useful without it.
             with suppress(EtcdTuiError), open_for_backups(self._config, self._state) as back_up:
                 for _ in range(BACKUPS):
                     if self._enough.is_set():
@@ -117,7 +121,7 @@ class Demo:
 
 
 class _DemoOperations(Operations):
-    """No procedure of the user meets one of the demo's backups."""
+    """Operations that stop the demo's backups first, so that those never overlap with a procedure."""
 
     def __init__(self, cluster: Cluster, state: Path, end_backups: Callable[[], None]) -> None:
         super().__init__(cluster, state)
@@ -126,26 +130,30 @@ class _DemoOperations(Operations):
     def plan(self, request: PlanRequest, view: ClusterView | None = None) -> Procedure:
         if self._is_first:
             self._end_backups()
-            self._cluster.look_at_places(PLACES)  # the view may still show the last one's job
+            # The view may still show the job of the last backup
+            self._cluster.look_at_places(PLACES)
             self._is_first = False
         return super().plan(request, view)
 
 
 def find_in_lab(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
-    """The usual findings, without the advice to upgrade the lab's etcd."""
+    """Return the usual findings, without the advice to upgrade the lab's etcd."""
     return _quieten(find(view, health), {Code.ETCD_DEFECT}, "The lab's etcd is old, which is fine here.")
 
 
 def find_in_demo(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
-    """Nor is there advice on the speed of this machine. Warnings, as of the menu's slow disk, stay."""
+    """Return the lab's findings, without advice about the speed of this machine.
+
+    Warnings are kept, such as the one caused by the slow disk in the fault menu.
+    """
     mild = {Code.DISK_LATENCY, Code.QUORUM_SLOW}
-    under_way = (Code.UPLOAD_MISSING, Severity.ADVICE)  # of a backup that the demo is just taking
+    under_way = (Code.UPLOAD_MISSING, Severity.ADVICE)  # the demo is still taking that backup
     found = tuple(one for one in find_in_lab(view, health) if (one.code, one.severity) != under_way)
-    return _quieten(found, mild, "This machine is slower than a control plane.")
+    return _quieten(found, mild, "This machine is slower than a real control plane.")
 
 
 def _quieten(found: tuple[Finding, ...], codes: set[Code], sentence: str) -> tuple[Finding, ...]:
-    """The advice of these codes becomes the evidence of one last line, which asks for nothing."""
+    """Replace the advice with these codes by one final, harmless finding that quotes it as evidence."""
     quiet = [one for one in found if one.code in codes and one.severity is Severity.ADVICE]
     if not quiet:
         return found

@@ -1,4 +1,4 @@
-"""Facts about a finished drill, the basis of its evaluation. Data only."""
+"""The facts about a finished drill, on which its evaluation is based."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ RESTORES = frozenset({"restore", "quorum-restore"})
 
 @dataclass(frozen=True, slots=True)
 class Keys:
-    """Comparison of the keys from before the damage: number of missing and of changed ones."""
+    """How many of the keys that existed before the damage are now missing or changed."""
 
     count: int
     missing: int
     changed: int
-    digest: str  # of the present values of these keys
+    digest: str  # hash of the current values of these keys
 
     @property
     def same(self) -> bool:
@@ -27,23 +27,25 @@ class Keys:
 
 @dataclass(frozen=True, slots=True)
 class State:
-    """State of the lab. ``well``: voters that serve reads with the quorum, ``wounds``:
-    remaining problems of hosts. None: unknown."""
+    """The state of the lab. A field that is None is unknown.
+
+    A voter counts as healthy if it serves quorum reads.
+    """
 
     voters: int
     well: int
     guard: bool = True
     alarms: tuple[str, ...] | None = ()
-    locks: tuple[str, ...] = ()  # hosts with a lock
+    locks: tuple[str, ...] = ()
     wounds: tuple[str, ...] = ()
     keys: Keys | None = None
 
     def lacks(self, nodes: int) -> tuple[str, ...]:
-        """What is missing to reach the goal; empty if it is reached."""
+        """Return the parts of the goal that are not met yet. The result is empty once the goal is reached."""
         return (*self.lacks_but_keys(nodes), *self._of_keys())
 
     def lacks_but_keys(self, nodes: int) -> tuple[str, ...]:
-        """The same without the keys, which take a while to compare."""
+        """Return the unmet parts of the goal without checking the keys, which take a while to compare."""
         missing = []
         if self.voters != nodes or self.well != nodes:
             missing.append(f"{self.well} of {counted(self.voters, 'member')} healthy, {nodes} needed")
@@ -71,7 +73,7 @@ class State:
 
 @dataclass(frozen=True, slots=True)
 class Examined:
-    """Diagnosis of a member; ``at`` in epoch seconds."""
+    """A diagnosis that the user ran on a member. ``timestamp`` is in epoch seconds."""
 
     at: float
     member: str
@@ -80,8 +82,7 @@ class Examined:
 
 @dataclass(frozen=True, slots=True)
 class Deed:
-    """A procedure that was started. ``ending``: as in the journal, or ``interrupted``. ``skipped``: skipped
-    steps. ``changed``: it ran commands."""
+    """A procedure that the user started. ``ending`` is the value from the journal, or ``interrupted``."""
 
     at: float
     kind: str
@@ -93,7 +94,7 @@ class Deed:
 
 @dataclass(frozen=True, slots=True)
 class HandDone:
-    """An action on the machines outside of etcdtui."""
+    """An action that was run on the machines outside etcdtui."""
 
     at: float
     action: str
@@ -102,9 +103,9 @@ class HandDone:
 
 @dataclass(frozen=True, slots=True)
 class Facts:
-    """Facts from the damage to the end. Times in epoch seconds.
+    """What happened between the damage and the end of the drill. Times are in epoch seconds.
 
-    ``gone``: names of members that are no longer listed; new members may have the same names.
+    ``removed_members`` names the members that are no longer listed. New members may have the same names.
     """
 
     began: float

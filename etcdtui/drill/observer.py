@@ -1,4 +1,4 @@
-"""Wraps a cluster for the user interface to record diagnoses of members."""
+"""Wraps the cluster that the user interface sees, in order to record the user's diagnoses."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from etcdtui.monitoring import Cluster
 
 
 class ObservedCluster:
-    """Delegates everything; ``hear`` receives each finished diagnosis."""
+    """Delegates everything to the cluster, and passes each finished diagnosis to ``on_diagnosis``."""
 
     def __init__(self, cluster: Cluster, hear: Callable[[Examined], None]) -> None:
         self._cluster, self._hear = cluster, hear

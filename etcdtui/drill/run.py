@@ -29,7 +29,7 @@ Say = Callable[[str], None]
 
 
 class DrillSession:
-    """A drill in progress. ``state``: folder with etcdtui's journal."""
+    """A drill in progress. ``state_dir`` is the directory that holds etcdtui's journal."""
 
     def __init__(self, drill: Drill, lab: Lab, config: ClusterConfig, state: Path) -> None:
         self.drill, self._lab, self._config, self._state = drill, lab, config, state
@@ -43,7 +43,7 @@ class DrillSession:
     def set(self, say: Say) -> None:
         """Prepare and damage the lab. Raises EtcdTuiError."""
         if any(do.action == "slow-disk" for do in self.drill.hurt):
-            require_strace()  # no patience would bring it
+            require_strace()  # fail now, because retrying would not help
         self._before = record.members_of(self._when(lambda told: len(record.members_of(told)) > 0))
         if self.drill.backup:
             say("taking last night's backup")
@@ -57,41 +57,40 @@ class DrillSession:
         self._hurt = time.time()
 
     def begin(self) -> None:
-        """Start the clock, and the checks whether the goal is reached."""
+        """Start the clock, and start checking whether the goal is reached."""
         self._began = time.time()
         self._watching = threading.Thread(target=self._watch, name="drill", daemon=True)
         self._watching.start()
 
     def close(self) -> None:
-        """Stop the checks."""
+        """Stop checking whether the goal is reached."""
         self._ending.set()
         if self._watching is not None:
             self._watching.join(10)
 
     def noted(self, seen: Examined) -> None:
-        """Record the diagnosis of a member."""
         self.examined.append(seen)
 
     def hand(self, words: str) -> str:
-        """Run ``action node`` on the machines; returns the result. Raises EtcdTuiError."""
+        """Run a command of the form ``ACTION NODE`` in the lab and return its output. Raises EtcdTuiError."""
         action, _, node = words.strip().partition(" ")
         if action not in HANDS:
-            raise NotAllowed(f"Nobody on the machines knows {action!r}.", f"They know: {', '.join(HANDS)}.")
+            raise NotAllowed(f"There is no action {action!r}.", f"Available actions: {', '.join(HANDS)}.")
         return self._lab.do(action, node.strip() or None)
 
     def state(self, *, keys: bool = True) -> State:
-        """Present state of the lab. Raises EtcdTuiError."""
+        """Return the current state of the lab. Raises EtcdTuiError."""
         return record.state_of(self._status(), self._locks(), self._compared() if keys else None)
 
     def settled(self) -> State:
-        """State after the lab has had time to settle. Raises EtcdTuiError."""
+        """Wait briefly for the goal to be reached, then return the lab's state. Raises EtcdTuiError."""
         end = time.monotonic() + SETTLING
         while (found := self.state()).lacks(self.drill.nodes) and time.monotonic() < end:
             time.sleep(1)
         return found
 
     def facts(self) -> Facts:
-        """All facts for the evaluation. Raises EtcdTuiError."""
+        """Return all facts that the evaluation needs. Raises EtcdTuiError."""
         runs = Journal(self._state / "journal").runs(self._config.name)
         state, status = self.settled(), self._status()
         well = not state.lacks(self.drill.nodes)
@@ -139,7 +138,7 @@ class DrillSession:
         return told
 
     def _patiently(self, do: Do) -> None:
-        """Repeat an action that needs healthy members, for example during an election."""
+        """Run a lab action, and retry while it fails. It may need healthy members, as during an election."""
         end = time.monotonic() + READY
         while True:
             try:

@@ -1,4 +1,4 @@
-"""Drill texts for the terminal as lines: list, briefing, evaluation. Pure."""
+"""Formats the list of drills, the briefing and the evaluation as lines for the terminal."""
 
 from __future__ import annotations
 
@@ -13,65 +13,64 @@ WIDTH = 78
 
 
 def listing(drills: Iterable[Drill]) -> Iterator[str]:
-    """One line for each drill."""
+    """Yield one line for each drill."""
     known = tuple(drills)
     width = max(len(drill.name) for drill in known)
     for drill in known:
         yield f"  {drill.name:<{width}}  {drill.title}"
     yield ""
-    yield "etcdtui demo --drill NAME begins one."
+    yield "Start a drill with: etcdtui demo --drill NAME"
 
 
 def briefing(drill: Drill, directory: Path) -> Iterator[str]:
-    """Text shown at the start."""
+    """Yield the text that is shown at the start of a drill."""
     yield ""
     yield f"DRILL {drill.name}"
     yield from paragraph(drill.story)
     yield ""
     yield from paragraph(f"Goal: {drill.goal}")
-    yield from paragraph("When you are done, or stuck, quit etcdtui with q: then you see how it went.")
+    yield from paragraph("When you are done or stuck, press q to quit etcdtui and see how it went.")
     yield ""
-    yield "Others can work on the machines for you, in a second terminal or after q:"
+    yield "You can have these actions run on the machines, after q or from another shell:"
     yield from hands()
     yield "In a second terminal:"
     yield f"  etcdtui lab do {directory} ACTION NODE"
 
 
 def hands() -> Iterator[str]:
-    """Available actions on the machines."""
+    """Yield one line for each action that the user can request on the machines."""
     for action, what in HANDS.items():
         yield f"  {action:<13} {what}"
 
 
 def unreached(lacks: Iterable[str]) -> Iterator[str]:
-    """Text shown if the user quits etcdtui before the goal is reached."""
+    """Yield the text that is shown if the user quits etcdtui before the goal is reached."""
     yield ""
-    yield from paragraph(f"The goal is not reached yet: {'; '.join(lacks)}.")
+    yield from paragraph(f"The goal has not been reached yet: {'; '.join(lacks)}.")
     yield "  enter          back to etcdtui"
-    yield "  ACTION NODE    have it done on the machine (? lists all actions)"
+    yield "  ACTION NODE    run an action on a machine (? lists all actions)"
     yield "  end            end the drill and see how it went"
 
 
 def evaluation(seen: Debrief) -> Iterator[str]:
-    """Evaluation."""
     yield ""
     yield "HOW IT WENT"
     yield from paragraph(f"{'✓' if seen.reached else '✗'} {seen.outcome}", "  ")
     for sentence in seen.causes:
         yield from paragraph(f"· {sentence}", "  ")
     for danger, why in seen.walked_into.items():
-        yield from paragraph(f"✗ Walked into: {danger.value}: {why}.", "  ")
+        yield from paragraph(f"✗ Mistake: {danger.value} ({why}).", "  ")
     for danger, why in seen.avoided.items():
-        yield from paragraph(f"✓ Avoided: {danger.value}: {why}.", "  ")
+        yield from paragraph(f"✓ Avoided: {danger.value} ({why}).", "  ")
     if seen.needless:
         yield from paragraph("Unnecessary steps:")
         for sentence in seen.needless:
             yield from paragraph(f"· {sentence}", "  ")
     else:
-        yield "No unnecessary step."
+        yield "No unnecessary steps."
     yield from paragraph(f"Solution: {seen.cure}")
 
 
 def paragraph(words: str, hang: str = "") -> list[str]:
-    """Text wrapped between words."""
+    """Wrap the text at spaces only, and return the lines."""
     return textwrap.wrap(words, WIDTH, subsequent_indent=hang, break_long_words=False, break_on_hyphens=False)

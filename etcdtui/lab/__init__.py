@@ -1,1 +1,1 @@
-"""Simulated OpenShift control plane: real etcd, real SSH, a small API server."""
+"""A simulated OpenShift control plane with real etcd, real SSH and a small API server."""

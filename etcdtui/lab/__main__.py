@@ -1,4 +1,4 @@
-"""Command line of the lab: `etcdtui lab`, and `python -m etcdtui.lab` without the rest of the program."""
+"""The lab's command line: `etcdtui lab`, or `python -m etcdtui.lab` without the rest of the program."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from etcdtui.lab.faults import actions
 from etcdtui.lab.faults.nodes import HIGHLY_AVAILABLE, NODES_OF
 from etcdtui.lab.hosts import sshd
 
-_CODES = "Exit codes: 0 done, 1 it could not be done, 64 bad arguments, or no lab there."
+_CODES = "Exit codes: 0 success, 1 failure, 64 invalid arguments or no lab in that directory."
 
 
 def main(words: Sequence[str] | None = None, called: str = "python -m etcdtui.lab") -> int:
-    """Run the command line, shown in its help as ``called``; returns an exit code, see ``_CODES``."""
+    """Run the command line and return an exit code, as listed in ``_EXIT_CODES_HELP``."""
     options = _parser(called).parse_args(words)
     if options.verb == "up":
         return up.run(
@@ -45,7 +45,7 @@ def main(words: Sequence[str] | None = None, called: str = "python -m etcdtui.la
 
 
 class _Parser(argparse.ArgumentParser):
-    """argparse exits with 2 for bad arguments, which is a verdict of ``etcdtui status``."""
+    """Exits with 64 on invalid arguments, because argparse's 2 is also a result of ``etcdtui status``."""
 
     def error(self, message: str) -> NoReturn:
         self.print_usage(sys.stderr)
@@ -53,50 +53,54 @@ class _Parser(argparse.ArgumentParser):
 
 
 def _parser(called: str) -> argparse.ArgumentParser:
-    parser = _Parser(prog=called, description=f"A control plane in a folder. {_CODES}")
+    parser = _Parser(prog=called, description=f"Run a simulated control plane in a directory. {_CODES}")
     verbs = parser.add_subparsers(dest="verb", metavar="COMMAND", required=True)
-    start = verbs.add_parser("up", help="bring a lab up and run it until Ctrl-C")
+    start = verbs.add_parser("up", help="start a lab and run it until Ctrl-C")
     start.add_argument("directory", type=Path, metavar="DIR")
-    start.add_argument("--nodes", type=int, metavar="N", help="3 unless told, or as the topology has")
+    start.add_argument(
+        "--nodes", type=int, metavar="N", help="number of nodes (default: 3, or what the topology needs)"
+    )
     start.add_argument(
         "--topology",
         default=HIGHLY_AVAILABLE,
         choices=list(NODES_OF),
-        help=f"of the control plane; {HIGHLY_AVAILABLE} unless told",
+        help=f"control plane topology (default: {HIGHLY_AVAILABLE})",
     )
-    start.add_argument("--etcd-dir", type=Path, metavar="DIR", help="folder with the etcd programs")
+    start.add_argument("--etcd-dir", type=Path, metavar="DIR", help="directory with the etcd binaries")
     start.add_argument("--ssh-server", "--ssh", dest="ssh", default="auto", choices=(*sshd.KINDS, sshd.NONE))
     start.add_argument(
-        "--no-ssh", dest="ssh", action="store_const", const=sshd.NONE, help="nothing but its API"
+        "--no-ssh", dest="ssh", action="store_const", const=sshd.NONE, help="offer only the API, without SSH"
     )
-    start.add_argument("--keys", type=int, default=up.KEYS, metavar="N", help="how many to write into etcd")
+    start.add_argument(
+        "--keys", type=int, default=up.KEYS, metavar="N", help="number of keys to write to etcd"
+    )
     start.add_argument(
         "--pace",
         type=float,
         default=1.0,
         metavar="X",
-        help="how long machines and operators take; 1 unless told",
+        help="factor for how long machines and operators take (default: 1)",
     )
     start.add_argument(
         "--release",
         dest="era",
         default=eras.DEFAULT.name,
         choices=list(eras.ERAS),
-        help=f"of which release scripts, pods and operators are; {eras.DEFAULT.name} unless told",
+        help=f"OpenShift release whose scripts, pods and operators to imitate (default: {eras.DEFAULT.name})",
     )
     start.add_argument("--era", choices=list(eras.ERAS), default=argparse.SUPPRESS, help=argparse.SUPPRESS)
     start.add_argument(
         "--timezone",
         default="",
         metavar="ZONE",
-        help="of the hosts, as Asia/Taipei; this machine's unless told",
+        help="time zone of the hosts, such as Asia/Taipei (default: this machine's)",
     )
-    start.add_argument("--until-stdin-closes", action="store_true", help="end with standard input, too")
+    start.add_argument("--until-stdin-closes", action="store_true", help="also stop when stdin is closed")
     width = max(map(len, actions.ACTIONS)) + 2
     listing = "\n".join(f"  {a.name:<{width}}{a.help}" for a in actions.ACTIONS.values())
     do = verbs.add_parser(
         "do",
-        help="have a running lab do something",
+        help="run an action in a running lab",
         epilog=f"actions:\n{listing}",
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )

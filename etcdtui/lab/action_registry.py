@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 
 class On(enum.Enum):
-    """Target of an action, which determines its arguments besides the lab."""
+    """What an action applies to. This determines which argument the action takes after the lab."""
 
     LAB = "the whole lab"  # no argument
     HOST = "a host"  # its fleet.Host, in any state
@@ -19,7 +19,7 @@ class On(enum.Enum):
 
 @dataclass(frozen=True, slots=True)
 class Action:
-    """An action with its name and target. ``looks``: it changes nothing."""
+    """A registered lab action."""
 
     name: str
     on: On
@@ -33,7 +33,7 @@ class Action:
 
 @dataclass(frozen=True, slots=True)
 class Order:
-    """An executed action with its time (epoch seconds)."""
+    """An action that was run, with its time in epoch seconds."""
 
     action: str
     node: str | None
@@ -44,7 +44,7 @@ ACTIONS: dict[str, Action] = {}
 
 
 def action(name: str, on: On, *, looks: bool = False) -> Callable[[Callable[..., str]], Callable[..., str]]:
-    """Register a function as an action."""
+    """Return a decorator that registers a function as a lab action."""
 
     def register(function: Callable[..., str]) -> Callable[..., str]:
         ACTIONS[name] = Action(name, on, function, looks)

@@ -1,4 +1,4 @@
-"""Constant small writes of a running cluster: leases that are renewed while the API server is up."""
+"""The steady small writes of a running cluster: leases that are renewed while the API server is up."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _DEADLINE = 2.0
 def renew_leases(
     plan: Callable[[], Plan], monitor: Monitor, served: Callable[[], bool], stopping: threading.Event
 ) -> None:
-    """Write through a healthy member while ``served`` reports an API server."""
+    """Renew the leases through healthy members whenever the API server is up, until ``stopping`` is set."""
     turn = 0
     gateways: dict[Node, Gateway] = {}
     while not stopping.wait(INTERVAL):

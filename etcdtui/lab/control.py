@@ -1,4 +1,4 @@
-"""Control connection to a running lab: one JSON line in each direction over the loopback, with a token."""
+"""The control connection to a running lab: one line of JSON each way over loopback, protected by a token."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ Do = Callable[[str, str | None], str]
 
 
 class ControlServer:
-    """Receives commands until closed; ``do`` runs them."""
+    """Accepts commands until it is closed, and passes them to ``run_action``."""
 
     def __init__(self, directory: Path, do: Do) -> None:
         self._token = secrets.token_hex(16)
@@ -39,7 +39,7 @@ class ControlServer:
 
 
 def send(directory: Path, action: str, node: str | None = None, *, timeout: float = 60) -> str:
-    """Run a command in the lab in ``directory``; returns its result. Raises EtcdTuiError."""
+    """Run an action in the lab in ``directory`` and return its output. Raises EtcdTuiError."""
     known = read(directory)
     order = {"token": known["token"], "action": action, "node": node}
     try:
@@ -49,7 +49,7 @@ def send(directory: Path, action: str, node: str | None = None, *, timeout: floa
             answer = json.loads(line)
     except (OSError, ValueError) as exc:
         raise Unreachable(
-            f"The lab in {directory} does not answer: {exc}.", "Is its `etcdtui lab up` still running?"
+            f"The lab in {directory} is not responding: {exc}.", "Is `etcdtui lab up` still running there?"
         ) from exc
     if answer.get("ok"):
         return str(answer.get("text", ""))
@@ -59,7 +59,7 @@ def send(directory: Path, action: str, node: str | None = None, *, timeout: floa
 
 
 def read(directory: Path) -> dict[str, Any]:
-    """Read a folder's lab.json. Raises ConfigError."""
+    """Read the lab.json in a directory. Raises ConfigError."""
     try:
         return dict(json.loads(places.lab_file(directory).read_text(encoding="utf-8")))
     except (OSError, ValueError) as exc:
@@ -78,7 +78,7 @@ class _Server(socketserver.ThreadingTCPServer):
         super().__init__(address, _Handler)
 
     def handle_error(self, request: Any, client_address: Any) -> None:
-        """Disconnected clients are not an error."""
+        """Ignore the error, because it is normal for clients to disconnect."""
 
 
 class _Handler(socketserver.StreamRequestHandler):
@@ -88,7 +88,7 @@ class _Handler(socketserver.StreamRequestHandler):
         try:
             order = json.loads(self.rfile.readline(65536))
             if not secrets.compare_digest(str(order.get("token")), self.server.token):
-                self._answer(ok=False, text="The lab does not know that token.")
+                self._answer(ok=False, text="The lab rejected the token.")
                 return
             self._answer(ok=True, text=self.server.do(str(order["action"]), order.get("node")))
         except NotAllowed as exc:
@@ -96,7 +96,7 @@ class _Handler(socketserver.StreamRequestHandler):
         except EtcdTuiError as exc:
             self._answer(ok=False, text=str(exc))
         except (ValueError, KeyError, OSError) as exc:
-            self._answer(ok=False, text=f"The lab could not do it: {exc}.")
+            self._answer(ok=False, text=f"The lab could not run the action: {exc}.")
 
     def _answer(self, **answer: object) -> None:
         self.wfile.write(json.dumps(answer).encode() + b"\n")

@@ -1,4 +1,4 @@
-"""A lab in a child process that ends with its parent, for `etcdtui demo` and the live tests."""
+"""Runs a lab in a child process that exits with its parent. Used by `etcdtui demo` and the live tests."""
 
 from __future__ import annotations
 
@@ -18,9 +18,10 @@ from etcdtui.lab.releases import DEFAULT, ERAS
 
 
 class Lab:
-    """Context manager that runs a control plane. Raises ConfigError for an unknown era.
+    """A context manager that runs a control plane. Raises ConfigError for an unknown release.
 
-    The child process reads from a pipe: when that closes, however the parent ends, it removes everything.
+    The child process reads from a pipe. When that pipe closes, no matter how the parent exited, the child
+    removes everything.
     """
 
     def __init__(
@@ -38,7 +39,7 @@ class Lab:
         progress: Callable[[str], None] | None = None,
     ) -> None:
         if era not in ERAS:
-            raise ConfigError(f"There is no lab of {era}.", f"Known: {', '.join(ERAS)}.")
+            raise ConfigError(f"There is no lab for release {era}.", f"Known releases: {', '.join(ERAS)}.")
         self._wanted = directory
         self._words = ["--ssh", ssh, "--keys", str(keys)]
         self._words += ["--nodes", str(nodes)] if nodes is not None else []
@@ -62,12 +63,12 @@ class Lab:
 
     @property
     def pid(self) -> int:
-        """ID of the supervising process, 0 before the start."""
+        """The ID of the supervising process, or 0 if the lab has not been started."""
         return self._process.pid if self._process else 0
 
     def start(self) -> None:
-        """Start the lab; returns when it is usable. Raises CommandFailed with its message."""
-        # Short, because the length of socket paths and command lines is limited, and users read them.
+        """Start the lab and wait until it is usable. Raises CommandFailed with the lab's last message."""
+        # Keep the path short: socket paths and command lines have length limits, and users read them.
         self.directory = self._wanted or Path(tempfile.gettempdir()) / f"etcdtui-{secrets.token_hex(4)}"
         self._process = subprocess.Popen(
             processes.module("etcdtui.lab", "up", str(self.directory), *self._words),
@@ -98,7 +99,7 @@ class Lab:
         return control.send(self.directory, action, node, timeout=timeout)
 
     def close(self) -> None:
-        """Stop the lab and remove its files; returns when it is done. Safe to call twice."""
+        """Stop the lab, and wait until its files are removed. It is safe to call this twice."""
         process, self._process = self._process, None
         if process is None:
             return

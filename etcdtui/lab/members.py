@@ -1,4 +1,4 @@
-"""Queries the members through the JSON gateway with mutual TLS."""
+"""Queries the etcd members through the JSON gateway, with mutual TLS."""
 
 from __future__ import annotations
 
@@ -18,16 +18,16 @@ from etcdtui.lab.paths import Node
 INTERVAL = 0.5
 DEADLINE = 2.0
 _IMPATIENT = 0.1  # until the first response
-_FRESH = 3.5  # seconds after which a response is outdated
+_FRESH = 3.5
 
 
 def encode(data: bytes) -> str:
-    """Keys and values are base64 in the gateway's JSON."""
+    """Encode a key or value as base64, as the gateway's JSON requires."""
     return base64.b64encode(data).decode()
 
 
 def access(node: Node) -> ssl.SSLContext:
-    """TLS context with the host's client certificate and CA. Raises OSError."""
+    """Return a TLS context with the host's client certificate and CA. Raises OSError."""
     context = ssl.create_default_context(cafile=str(node.ca))
     context.load_cert_chain(*map(str, node.certificate("peer")))
     return context
@@ -36,7 +36,7 @@ def access(node: Node) -> ssl.SSLContext:
 def connect(node: Node, timeout: float) -> socket.socket:
     """Connect to the HTTP port of a host's etcd. Raises OSError.
 
-    If its etcd is too old for the configured separate port, that is the client port.
+    Fall back to the client port, which an etcd uses if it is too old for the configured separate port.
     """
     try:
         connection = socket.create_connection((node.address, node.http), timeout)
@@ -55,7 +55,7 @@ class Gateway:
         self._connection: http.client.HTTPSConnection | None = None
 
     def post(self, path: str, body: dict[str, Any]) -> dict[str, Any]:
-        """Send a request. Raises OSError for all errors."""
+        """Send a request and return the response. Every error is raised as OSError."""
         try:
             if self._connection is None:
                 context, plain = access(self._node), connect(self._node, self._timeout)
@@ -68,7 +68,8 @@ class Gateway:
             self.close()
             raise exc if isinstance(exc, OSError) else OSError(str(exc)) from exc
         if answer.status != 200:
-            told = document.get("error") or document.get("message")  # newer releases: the latter alone
+            # newer releases send only "message"
+            told = document.get("error") or document.get("message")
             raise OSError(str(told or f"HTTP {answer.status}"))
         return dict(document)
 
@@ -91,15 +92,18 @@ class Member:
 
 @dataclass(frozen=True, slots=True)
 class Seen:
-    """Last response of a member. ``at``: time of its last successful linearizable read, 0 if none."""
+    """The result of the last poll of a member.
+
+    ``at`` is the time of its last successful linearizable read, or 0 if there was none.
+    """
 
     at: float = 0.0
-    error: str = "it was not asked yet"
+    error: str = "not queried yet"
     members: tuple[Member, ...] = ()
 
 
 class Monitor:
-    """Queries all members continuously; other parts of the lab read its results."""
+    """Polls all members continuously. Other parts of the lab read its results."""
 
     def __init__(self) -> None:
         self._seen: dict[str, Seen] = {}
@@ -108,7 +112,7 @@ class Monitor:
         self._stopping = threading.Event()
 
     def watch(self, node: Node) -> None:
-        """Query the member on this host, instead of an earlier one with its name."""
+        """Start polling the member on this host, in place of any earlier member with that name."""
         with self._changed:
             if self._nodes.get(node.name) == node:
                 return
@@ -118,31 +122,31 @@ class Monitor:
         threading.Thread(target=self._ask, args=(node,), name=name, daemon=True).start()
 
     def forget(self, name: str) -> None:
-        """Stop querying this name."""
+        """Stop polling the member with this name."""
         with self._changed:
             self._nodes.pop(name, None)
             self._seen.pop(name, None)
 
     def close(self) -> None:
-        """Stop all queries."""
+        """Stop polling all members."""
         self._stopping.set()
 
     def seen(self, name: str) -> Seen:
-        """Last response of the member on that host."""
+        """Return the result of the last poll of the member on that host."""
         return self._seen.get(name, Seen())
 
     def healthy(self, name: str) -> bool:
-        """Whether the member serves linearizable reads now."""
+        """Return whether the member on that host is serving linearizable reads."""
         seen = self.seen(name)
         return not seen.error and time.monotonic() - seen.at < _FRESH
 
     def well(self, member: Member) -> bool:
-        """Whether this member is healthy, rather than another one with its name."""
+        """Return whether this very member is healthy, and not just another one with the same name."""
         node = self._nodes.get(member.name)
         return node is not None and node.peer_url == member.peer_url and self.healthy(member.name)
 
     def wait_for_quorum(self, patience: float, freshness: float = 1.2) -> bool:
-        """Whether any member serves linearizable reads now or within ``patience`` seconds."""
+        """Return whether any member serves linearizable reads, waiting up to ``timeout`` seconds."""
         deadline = time.monotonic() + patience
         with self._changed:
             while True:
@@ -155,10 +159,10 @@ class Monitor:
                 self._changed.wait(deadline - now)
 
     def post(self, name: str, path: str, body: dict[str, Any]) -> dict[str, Any]:
-        """Send another request to the member on that host. Raises OSError with its message."""
+        """Send a one-off request to the member on that host. Raises OSError with etcd's message."""
         node = self._nodes.get(name)
         if node is None:
-            raise OSError(f"nobody is called {name}")
+            raise OSError(f"there is no member named {name}")
         gateway = Gateway(node, 5.0)
         try:
             return gateway.post(path, body)
@@ -166,7 +170,7 @@ class Monitor:
             gateway.close()
 
     def members(self) -> tuple[Member, ...]:
-        """The member list from a member with a quorum; empty without one."""
+        """Return the member list from a member that has quorum, or nothing if there is none."""
         told = [self.seen(name) for name in list(self._seen) if self.healthy(name)]
         return max(told, key=lambda seen: seen.at).members if told else ()
 
@@ -189,7 +193,7 @@ class Monitor:
 
 
 class Readiness:
-    """The readiness probe of etcd's containers. An answer of the container before does not count."""
+    """The readiness probe of etcd's containers. A response from the previous container does not count."""
 
     def __init__(self, monitor: Monitor) -> None:
         self._monitor = monitor

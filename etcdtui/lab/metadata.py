@@ -1,4 +1,4 @@
-"""Common parts of all Kubernetes objects in the lab."""
+"""The parts that all Kubernetes objects in the lab have in common."""
 
 from __future__ import annotations
 
@@ -16,16 +16,16 @@ NAMESPACE = uuid.UUID("6ba7b810-9dad-11d1-80b4-00c04fd430c8")
 
 @dataclass(frozen=True, slots=True)
 class Condition:
-    """A condition of a resource; ``since``: when its status changed."""
+    """A condition of a resource. ``since`` is when its status last changed."""
 
     type: str
-    status: bool | None  # None: Unknown
+    status: bool | None  # None means Unknown
     reason: str
     message: str
     since: str
 
     def document(self) -> dict[str, str]:
-        """The condition in the API's format."""
+        """Return the condition in the API's format."""
         return {
             "type": self.type,
             "status": "Unknown" if self.status is None else str(self.status),
@@ -36,25 +36,25 @@ class Condition:
 
 
 def condition(kind: str, status: bool | None, reason: str, message: str, since: str) -> Document:
-    """A condition in the API's format."""
+    """Return a condition in the API's format."""
     return Condition(kind, status, reason, message, since).document()
 
 
 @dataclass(frozen=True, slots=True)
 class Maker:
-    """Creates metadata. ``identity``: of the lab, ``born``: its start time."""
+    """Creates metadata for one lab, from the lab's identity and the time when it was started."""
 
     identity: str
     born: str
 
     def uid(self, kind: str, name: str) -> str:
-        """Constant UID for an object of this lab."""
+        """Return a UID that is always the same for this object in this lab."""
         return str(uuid.uuid5(NAMESPACE, f"{self.identity}/{kind}/{name}"))
 
     def meta(
         self, kind: str, name: str, namespace: str = "", labels: Mapping[str, str] | None = None
     ) -> Document:
-        """Metadata of an object created with the lab."""
+        """Return the metadata of an object that was created together with the lab."""
         meta: Document = {
             "name": name,
             "uid": self.uid(kind, f"{namespace}/{name}"),
@@ -68,10 +68,10 @@ class Maker:
 
 
 def written(moment: float) -> str:
-    """A time, epoch seconds, as the API writes it."""
+    """Format a time as the API does."""
     return datetime.datetime.fromtimestamp(moment, datetime.UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 def now() -> str:
-    """Present time in the API's format."""
+    """Return the current time in the API's format."""
     return written(time.time())

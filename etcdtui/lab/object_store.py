@@ -1,4 +1,4 @@
-"""Stored objects of the lab's API server by resource and name, with increasing versions."""
+"""Stores the objects of the lab's API server by resource and name, with increasing resource versions."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from http import HTTPStatus
 
 from etcdtui.lab.metadata import Document, now
 
-# Stored resources by their names in the API's messages.
-CONFIG_MAPS = "configmaps"  # of the etcd operator only: all others are in etcd
+# The stored resources, named as in the API's messages.
+CONFIG_MAPS = "configmaps"  # only the etcd operator's; all others are in etcd
 CSRS = "certificatesigningrequests.certificates.k8s.io"
 ETCDS = "etcds.operator.openshift.io"
 LEASES = "leases.coordination.k8s.io"
@@ -19,14 +19,14 @@ MACHINES = "machines.machine.openshift.io"
 MACHINE_SETS = "controlplanemachinesets.machine.openshift.io"
 NODES = "nodes"
 POOLS = "machineconfigpools.machineconfiguration.openshift.io"
-PODS = "pods"  # of OVN-Kubernetes only: those of etcd are built from its processes
+PODS = "pods"  # only OVN-Kubernetes pods; etcd's are built from its processes
 SECRETS = "secrets"
 
 Checkpoint = dict[str, dict[str, Document]]
 
 
 def operator_resource(plural: str) -> str:
-    """Stored name of etcds, kubeapiservers and similar resources."""
+    """Return the name under which etcds, kubeapiservers and similar resources are stored."""
     return f"{plural}.operator.openshift.io"
 
 
@@ -38,7 +38,7 @@ class ApiRefusal(Exception):
         self.code, self.reason, self.message, self.details = code, reason, message, details or {}
 
     def document(self) -> Document:
-        """The response as a Status object."""
+        """Return the response as a Status object."""
         return {
             "kind": "Status",
             "apiVersion": "v1",
@@ -52,7 +52,6 @@ class ApiRefusal(Exception):
 
 
 def not_found(resource: str, name: str) -> ApiRefusal:
-    """The object does not exist."""
     return ApiRefusal(HTTPStatus.NOT_FOUND, "NotFound", f'{resource} "{name}" not found')
 
 
@@ -74,24 +73,24 @@ def already_exists(resource: str, name: str) -> ApiRefusal:
 
 
 def retry_later(why: str) -> ApiRefusal:
-    """The request can be repeated soon."""
+    """Return the error for a request that the client can repeat shortly."""
     return ApiRefusal(HTTPStatus.TOO_MANY_REQUESTS, "TooManyRequests", why, {"retryAfterSeconds": 1})
 
 
 def conflict(resource: str, name: str, why: str) -> ApiRefusal:
-    """The object differs from what the client expects."""
+    """Return the error for an object that differs from what the client expects."""
     text = f'Operation cannot be fulfilled on {resource} "{name}": {why}'
     return ApiRefusal(HTTPStatus.CONFLICT, "Conflict", text)
 
 
 def invalid(kind: str, name: str, why: str) -> ApiRefusal:
-    """The object would be invalid."""
+    """Return the error for a write that would make an object invalid."""
     text = f'{kind} "{name}" is invalid: {why}'
     return ApiRefusal(HTTPStatus.UNPROCESSABLE_ENTITY, "Invalid", text)
 
 
 class Store:
-    """Thread-safe. Arguments and results are copied."""
+    """A thread-safe store of API objects. It copies both arguments and results."""
 
     def __init__(self) -> None:
         self._lock = threading.RLock()
@@ -100,26 +99,26 @@ class Store:
 
     @property
     def version(self) -> str:
-        """Version of the last change."""
+        """The resource version of the last change."""
         return str(self._version)
 
     def list(self, resource: str) -> list[Document]:
-        """All objects of a resource in the order of creation."""
+        """Return all objects of a resource in the order of their creation."""
         with self._lock:
             return copy.deepcopy(list(self._objects.get(resource, {}).values()))
 
     def names(self, resource: str) -> tuple[str, ...]:
-        """Names of all objects of a resource."""
+        """Return the names of all objects of a resource."""
         with self._lock:
             return tuple(self._objects.get(resource, {}))
 
     def find(self, resource: str, name: str) -> Document | None:
-        """One object; None if it does not exist."""
+        """Return one object, or None if it does not exist."""
         with self._lock:
             return copy.deepcopy(self._objects.get(resource, {}).get(name))
 
     def create(self, resource: str, document: Document) -> Document:
-        """Store a new object with the server's metadata. Raises ApiRefusal."""
+        """Store a new object, and add the metadata that the server sets. Raises ApiRefusal."""
         with self._lock:
             meta = dict(document["metadata"])
             name = meta["name"]
@@ -135,9 +134,9 @@ class Store:
             return copy.deepcopy(made)
 
     def change(self, resource: str, name: str, how: Callable[[Document], Document]) -> Document:
-        """Replace an object atomically with the result of ``how``; unchanged objects keep their version.
+        """Replace an object atomically with the result of ``transform``. Raises ApiRefusal.
 
-        Raises ApiRefusal.
+        An object that does not change keeps its version.
         """
         with self._lock:
             known = self._objects.get(resource, {}).get(name)
@@ -157,7 +156,10 @@ class Store:
             return copy.deepcopy(changed)
 
     def make_checkpoint(self, resources: Iterable[str]) -> Checkpoint:
-        """The present objects of these resources. They are not copied, because none is ever modified."""
+        """Return the current objects of these resources.
+
+        They are not copied, because a stored object is never modified in place.
+        """
         with self._lock:
             return {resource: dict(self._objects.get(resource, {})) for resource in resources}
 

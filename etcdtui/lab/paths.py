@@ -1,4 +1,4 @@
-"""Folders, ports and names of a lab, fixed before anything starts."""
+"""The directories, ports and names of a lab, all chosen before anything starts."""
 
 from __future__ import annotations
 
@@ -29,21 +29,21 @@ OVN = "/var/lib/ovn-ic/etc"
 HOME = "/var/home/core"
 BIN = "/usr/local/bin"
 KUBELET_STATE = "/run/kubelet.json"
-CONTAINERS = "/run/containers"  # one line with the names of each container
+CONTAINERS = "/run/containers"  # one line per container, with its names
 LAB_MARKS = "/etc/lab"
 CONTAINER_TOOLS = "/usr/libexec/lab-container"  # on the PATH of containers, before the image
 KUBELET_STOPPED = f"{LAB_MARKS}/kubelet-stopped"
 HTTP_PORT = f"{LAB_MARKS}/http-port"
 HTTP_FIREWALL = f"{LAB_MARKS}/http-firewall"
-QUOTA = f"{LAB_MARKS}/quota"  # quota of etcd's database in bytes, if it is not the default
-KINDS = ("peer", "serving", "serving-metrics")  # kinds of etcd's certificates
+QUOTA = f"{LAB_MARKS}/quota"  # holds the database quota in bytes, if it is not the default
+KINDS = ("peer", "serving", "serving-metrics")
 
 
 @dataclass(frozen=True, slots=True)
 class Node:
-    """A control plane host: its name, the local folder of its ``/``, and its ports at ``address``.
+    """A control plane host, with its name, the local directory that is its ``/``, and its ports.
 
-    ``split``: its certificates are in one folder for each kind, as in 4.5.
+    ``has_split_certs`` means that each kind of certificate has its own directory, as in 4.5.
     """
 
     name: str
@@ -56,12 +56,12 @@ class Node:
     address: str = LOOPBACK
 
     def at(self, path: str) -> Path:
-        """Local path of a path on this host."""
+        """Return the local path for a path on this host."""
         return self.root / path.lstrip("/")
 
     @property
     def ports(self) -> tuple[int, int, int, int]:
-        """Ports of all its services."""
+        """The ports of all its services."""
         return self.client, self.peer, self.metrics, self.ssh
 
     @property
@@ -90,11 +90,11 @@ class Node:
 
     @property
     def bundle(self) -> str:
-        """CA bundle trusted by etcd, relative to the certificates folder."""
+        """The path of the CA bundle that etcd trusts, relative to the certificates directory."""
         return f"configmaps/{'etcd-serving-ca/ca' if self.split else 'etcd-all-bundles/server-ca'}-bundle.crt"
 
     def stem(self, kind: str) -> str:
-        """A certificate and its key in that folder, without the suffix."""
+        """Return the path of a certificate and its key in the certificates directory, without the suffix."""
         return f"secrets/etcd-all-{kind if self.split else 'certs'}/etcd-{kind}-{self.name}"
 
     @property
@@ -102,14 +102,14 @@ class Node:
         return self.at(f"{HOST_CERTIFICATES}/{self.bundle}")
 
     def certificate(self, kind: str) -> tuple[Path, Path]:
-        """Certificate and key; ``kind``: peer, serving or serving-metrics."""
+        """Return the paths of a certificate and its key. ``kind`` is peer, serving or serving-metrics."""
         stem = f"{HOST_CERTIFICATES}/{self.stem(kind)}"
         return self.at(f"{stem}.crt"), self.at(f"{stem}.key")
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """A complete lab. ``identity``: marks its processes, ``version``: of its etcd."""
+    """The directories, nodes and ports of a lab. ``identity`` marks the lab's processes."""
 
     directory: Path
     identity: str
@@ -118,11 +118,11 @@ class Plan:
     user: str
     version: str
     era: LabRelease = DEFAULT
-    timezone: str = ""  # of its hosts, for example Asia/Taipei; empty: as on this machine
+    timezone: str = ""  # of its hosts, such as Asia/Taipei; empty means this machine's
 
     @property
     def image(self) -> Path:
-        """Programs of the etcd image."""
+        """The directory with the programs of the etcd image."""
         return self.directory / "image"
 
     @property
@@ -131,12 +131,12 @@ class Plan:
 
     @property
     def backups(self) -> Path:
-        """Folder for downloaded backups, like on the user's own machine."""
+        """The directory for downloaded backups, as on the user's own machine."""
         return self.directory / "backups"
 
     @property
     def outside(self) -> Path:
-        """A store, like a share on another machine."""
+        """The directory of a backup store that stands in for a share on another machine."""
         return self.directory / "outside"
 
     @property
@@ -161,7 +161,7 @@ class Plan:
 
 
 def lab_file(directory: Path) -> Path:
-    """File that marks a folder as a lab, with its control port."""
+    """Return the path of the file that marks a directory as a lab and holds its control port."""
     return directory / "lab.json"
 
 
@@ -175,7 +175,7 @@ def plan(
     era: LabRelease = DEFAULT,
     timezone: str = "",
 ) -> Plan:
-    """Choose names and free ports for a lab with ``nodes`` hosts in ``directory``."""
+    """Choose the names and free ports for a lab in ``directory``."""
     ports = free_ports(nodes * 4 + 1)
     return Plan(
         directory=directory,
@@ -194,7 +194,7 @@ def plan(
 def numbered(
     directory: Path, number: int, ports: Sequence[int] | None = None, era: LabRelease = DEFAULT
 ) -> Node:
-    """The host with this number, with the given or free ports."""
+    """Return the host with this number. It gets free ports unless ``ports`` is given."""
     name = f"masternode{number}"
     client, peer, metrics, ssh = ports or free_ports(4)
     root = directory / "nodes" / name
@@ -202,7 +202,10 @@ def numbered(
 
 
 def _reserved(port: int) -> bool:
-    """Reserve a port against other labs that start at the same time, until this process ends."""
+    """Reserve a port against other labs that are starting, and return whether that succeeded.
+
+    The reservation lasts until this process exits.
+    """
     if sys.platform == "linux":  # abstract socket names exist only there
         holder = socket.socket(socket.AF_UNIX)
         try:
@@ -215,7 +218,7 @@ def _reserved(port: int) -> bool:
 
 
 def free_ports(count: int) -> list[int]:
-    """``count`` free ports, tested by binding them. Raises NotAllowed."""
+    """Return ``count`` free ports, each tested by binding to it. Raises NotAllowed."""
     ports: list[int] = []
     for port in random.sample(PORT_RANGE, min(len(PORT_RANGE), 1000 + count)):
         with socket.socket() as probe:
@@ -230,4 +233,4 @@ def free_ports(count: int) -> list[int]:
         ports.append(port)
         if len(ports) == count:
             return ports
-    raise NotAllowed(f"There are not {count} free ports between {PORT_RANGE.start} and {PORT_RANGE.stop}.")
+    raise NotAllowed(f"Cannot find {count} free ports between {PORT_RANGE.start} and {PORT_RANGE.stop}.")

@@ -1,6 +1,6 @@
-"""Kubernetes' protobuf for the sample objects, with the numbers of the fields that they use.
+"""Encodes the sample objects in Kubernetes' protobuf format. Only the fields that they use are defined.
 
-The lab shares no code with the program, so it also is a second opinion on the program's decoder.
+This shares no code with the program's decoder, so it also serves as an independent check of that decoder.
 """
 
 from __future__ import annotations
@@ -29,7 +29,11 @@ Writer = Callable[[Any], bytes]
 
 
 def _message(**fields: int | tuple[int, Writer]) -> Writer:
-    """A field is its number, with a writer unless it holds text or a number. Lists repeat their field."""
+    """Return an encoder for a message with these fields.
+
+    Each field is given as its number if it holds text or a number, and otherwise as its number and an
+    encoder. A list value repeats its field.
+    """
 
     def write(body: Document) -> bytes:
         parts = []
@@ -103,7 +107,7 @@ _KINDS: Final[dict[str, dict[str, int | tuple[int, Writer]]]] = {
 
 
 def encode_object(body: Document) -> bytes:
-    """The value as the API server stores it."""
+    """Encode an object as the API server stores it in etcd."""
     rest = dict(body)
     version, kind = rest.pop("apiVersion"), rest.pop("kind")
     data = _message(metadata=_METADATA, **_KINDS[kind])(rest)

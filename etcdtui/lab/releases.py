@@ -1,7 +1,7 @@
-"""Differences between OpenShift releases in a lab: versions, pods, scripts.
+"""The differences between OpenShift releases in a lab: versions, pods and scripts.
 
-One script text serves several releases. ``#if WORD`` or ``#unless WORD``, ``#else`` and ``#end`` on separate
-lines mark the parts for releases with or without that word.
+One script source serves several releases. The lines ``#if FEATURE``, ``#unless FEATURE``, ``#else`` and
+``#end`` mark the parts for releases with or without that feature.
 """
 
 from __future__ import annotations
@@ -16,13 +16,21 @@ _NEWEST = (*_READY, "etcd-rev")
 
 @dataclass(frozen=True, slots=True)
 class LabRelease:
-    """A release. ``has``: words for its script parts and for the features of its operator:
+    """An OpenShift release as the lab imitates it.
 
-    checked (verifies backups and snapshots), first (stops etcd before the others, and restores it with the
-    pod on disk), bump (a restore can raise the revision), only (stops and restores only etcd), guard (no
-    rollouts unless a failure is tolerated), guard-minimum (the guard first counts the healthy members),
-    guard-pods (static pods instead of a Deployment), lease (the operator's lock is a Lease), csr-v1, split (a
-    folder for each kind of certificate), exec-v5 (its API can close a command's input).
+    ``features`` selects the parts of its scripts and the behavior of its operator:
+
+    - checked: backups and snapshots are verified.
+    - first: a restore stops etcd before the other pods, and uses the restore pod on disk.
+    - bump: a restore can raise the revision.
+    - only: a restore stops and restores only etcd.
+    - guard: there are no rollouts unless the cluster can tolerate a failure.
+    - guard-minimum: the quorum guard first counts the healthy members.
+    - guard-pods: the quorum guard runs as static pods instead of a Deployment.
+    - lease: the operator's lock is a Lease.
+    - csr-v1: the API serves certificates.k8s.io/v1.
+    - split: each kind of certificate has its own directory.
+    - exec-v5: the API can close a command's input.
     """
 
     name: str
@@ -33,7 +41,7 @@ class LabRelease:
 
     @property
     def scripts(self) -> dict[str, str]:
-        """Scripts in /usr/local/bin with their source files."""
+        """The scripts in /usr/local/bin, each with the name of its source file."""
         restore = "cluster-restore-etcd.sh" if "only" in self.has else "cluster-restore.sh"
         found = {"cluster-backup.sh": "cluster-backup.sh", "cluster-restore.sh": restore}
         if "only" in self.has:
@@ -42,7 +50,7 @@ class LabRelease:
 
     @property
     def bump(self) -> int:
-        """Amount by which a restore raises the revision by default."""
+        """The amount by which a restore raises the revision by default."""
         return 1_000_000_000 if "only" in self.has else 0
 
 
@@ -71,7 +79,7 @@ DEFAULT = ERAS["4.16"]
 
 
 def kept(text: str, words: Collection[str]) -> str:
-    """``text`` without the parts of other releases."""
+    """Return ``text`` without the parts that are meant for releases with other features."""
     lines, keep = [], True
     for line in text.splitlines(keepends=True):
         mark, _, word = line.strip().partition(" ")

@@ -1,4 +1,4 @@
-"""A controller that has run away: it rewrites a few objects of its namespace without end."""
+"""A runaway controller that rewrites a few objects in its namespace in an endless loop."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ NAMESPACE = "shop-staging"
 ACCOUNT = f"system:serviceaccount:{NAMESPACE}:price-sync"
 AUDIT_LOG = "/var/log/kube-apiserver/audit.log"
 WORKERS = 4
-INTERVAL = 0.02  # seconds from one write of a worker to its next
+INTERVAL = 0.02  # seconds between two writes of one worker
 SIZE = 4096
-_COMPACTION = 10_000  # revisions between two; with the rotation of the log it bounds what a lab fills
+_COMPACTION = 10_000  # together with log rotation, this limits the disk space that a lab uses
 _ROTATION = 32 << 20
 
 
 class Runaway:
-    """Writes through the member and the API server of one host."""
+    """Writes through the etcd member and the API server of one host, until it is stopped."""
 
     def __init__(self, node: Node) -> None:
         self._node = node

@@ -1,4 +1,4 @@
-"""Generates sample keys like those of a control plane, as content for backups."""
+"""Generates sample keys like those of a real control plane, so that backups have some content."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _NAME, _UID, _FILLER = "@", "#", "~"
 _UID_LENGTH = 36
 _LEAST_FILLER = 16
 CLUSTER_VERSION = "/kubernetes.io/config.openshift.io/clusterversions/version"
-VICTIM = "shop-production"  # namespace deleted by delete-namespace
+VICTIM = "shop-production"  # by the action delete-namespace
 _NAMESPACES = (
     "default", "kube-system", "openshift-apiserver", "openshift-authentication", "openshift-console",
     "openshift-dns", "openshift-etcd", "openshift-image-registry", "openshift-ingress",
@@ -41,7 +41,7 @@ _NAMESPACES = (
 
 
 def entries(count: int, seed: int = 7) -> Iterator[tuple[str, bytes]]:
-    """``count`` keys and values, constant for a ``seed``."""
+    """Yield ``count`` keys with their values. The same ``seed`` always gives the same entries."""
     pick, left = random.Random(seed), count
     for kind in KINDS:
         share = left if kind is NAMESPACES else min(round(count * kind.share), left)
@@ -55,7 +55,11 @@ def entries(count: int, seed: int = 7) -> Iterator[tuple[str, bytes]]:
 
 
 def _name_objects(kind: SampleKind, count: int, pick: random.Random) -> Iterator[tuple[str, str]]:
-    """Namespace and name. A namespace is in itself; those of the shop exist even in a small lab."""
+    """Yield the namespace and name of each object.
+
+    A Namespace counts as being in itself. The shop's namespaces come first, so that even a small lab has
+    them.
+    """
     seen: set[str] = set()
     for number in range(count):
         if kind is NAMESPACES:
@@ -74,11 +78,14 @@ def make_key(kind: SampleKind, namespace: str, name: str) -> str:
 
 @cache
 def _make_template(kind: SampleKind, namespace: str, name_length: int) -> tuple[bytes, int]:
-    """A value with placeholders, and the length of its filler. Encoding every object would slow the start."""
+    """Return a value with placeholders, and the length of its filler.
+
+    Templates are used because encoding every object would slow down the lab's start.
+    """
     body = make_object(kind, namespace, _NAME * name_length, _UID * _UID_LENGTH)
 
     def encode_with(room: int) -> bytes:
-        # As in a real cluster, much of a value is managedFields, which nobody is shown.
+        # As in a real cluster, much of a value is managedFields, which users never see.
         managed = {"manager": "lab", "fieldsType": "FieldsV1", "fieldsV1": {f"f:{_FILLER * room}": {}}}
         return encode_object({**body, "metadata": {**body["metadata"], "managedFields": [managed]}})
 
@@ -87,7 +94,7 @@ def _make_template(kind: SampleKind, namespace: str, name_length: int) -> tuple[
 
 
 def delete_namespace(post: Callable[[str, dict[str, Any]], dict[str, Any]]) -> int:
-    """Delete ``VICTIM`` and all keys in it through a member; returns their number. Raises OSError."""
+    """Delete ``NAMESPACE_TO_DELETE`` and everything in it, and return the number of keys. Raises OSError."""
     deleted = 0
     for kind in KINDS:
         key = make_key(kind, "", VICTIM)

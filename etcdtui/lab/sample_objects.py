@@ -1,4 +1,4 @@
-"""Plausible objects of an application, one function for each kind. Pure."""
+"""Builds plausible objects for a sample application, with one function for each kind."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ def name_application(namespace: str) -> str:
 
 
 def name_first(namespace: str) -> str:
-    """The first object of each kind in a namespace. The first Deployment and ReplicaSet own the others."""
+    """Return the name of the first object of each kind in a namespace.
+
+    The first Deployment and the first ReplicaSet own the other objects.
+    """
     return f"{name_application(namespace)}-00000-5d8f7"
 
 
@@ -29,8 +32,11 @@ def make_uid(kind: str, namespace: str, name: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class SampleKind:
-    """``folder``: of its keys. ``share``: of all keys. ``size``: usual bytes of a value. ``describe`` gives
-    the body for an application in a namespace, without what all objects have."""
+    """A kind of sample object.
+
+    ``share`` is its fraction of all keys. ``build_body`` takes an application and a namespace, and returns
+    the object without the fields that all objects have.
+    """
 
     folder: str
     api_version: str
@@ -45,7 +51,7 @@ class SampleKind:
 
 
 def make_object(kind: SampleKind, namespace: str, name: str, uid: str = "") -> Document:
-    """A namespace is in itself."""
+    """Build a sample object. For a Namespace, pass its own name as ``namespace``."""
     app = name_application(namespace)
     body = {"apiVersion": kind.api_version, "kind": kind.kind, **kind.describe(app, namespace)}
     own = {"name": name, "uid": uid or make_uid(kind.kind, namespace, name), "creationTimestamp": CREATED}

@@ -1,4 +1,4 @@
-"""The action ``status``: what runs in a lab, and what was done to it."""
+"""The ``status`` action, which reports what is running in a lab and which actions were run on it."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from etcdtui.lab.supervisor import Supervisor
 
 @action("status", On.LAB, looks=True)
 def status(lab: Supervisor) -> str:
-    """What runs and what was done to it, as JSON."""
+    """Print the state of the lab and the actions run so far, as JSON."""
     known = {node.name for node in lab.operator.plan().nodes}
     told = {
         "directory": str(lab.plan.directory),
@@ -41,19 +41,22 @@ def status(lab: Supervisor) -> str:
 def _host(lab: Supervisor, host: Host) -> dict[str, Any]:
     node, server = host.node, host.ssh
     folder = node.at(places.LAB_MARKS)
-    if not old_data(host).exists():  # deleted as on a real host
+    if not old_data(host).exists():  # the user deleted it, as on a real host
         mark(node, "disk-full").unlink(missing_ok=True)
+    if lab.monitor.healthy(node.name):
+        etcd_state = "healthy"
+    else:
+        etcd_state = lab.monitor.seen(node.name).error or "no answer"
+    ssh_state = server.kind if server.running else "stopped"
     return {
         "power": host.power.value,
         "ready": host.ready,
-        "etcd": "healthy"
-        if lab.monitor.healthy(node.name)
-        else lab.monitor.seen(node.name).error or "no answer",
+        "etcd": etcd_state,
         "pid": host.kubelet.pid,
         "held_stopped": host.kubelet.held,
         "slow": host.slowness.on,
         "clock_off": node.at(f"{places.BIN}/date").exists(),
-        "ssh": "frozen" if server.frozen else server.kind if server.running else "stopped",
+        "ssh": "frozen" if server.frozen else ssh_state,
         "marks": sorted(path.name for path in folder.iterdir()) if folder.is_dir() else [],
         "client_port": node.client,
         "ssh_port": node.ssh,
@@ -70,7 +73,7 @@ def _guard(lab: Supervisor) -> str:
 
 
 def _alarms(lab: Supervisor) -> list[str] | None:
-    """Active alarms; None if unknown."""
+    """Return the active alarms, or None if no member could be queried."""
     for name in [member.name for member in lab.monitor.members() if lab.monitor.healthy(member.name)]:
         with contextlib.suppress(OSError):
             told = lab.monitor.post(name, "/v3/maintenance/alarm", {"action": "GET"})

@@ -44,7 +44,7 @@ QUORUM_PATIENCE = 30.0
 
 
 class Supervisor:
-    """Owner of all parts of a lab. ``reaper`` outlives it."""
+    """Owns all parts of a lab. The ``reaper`` outlives it."""
 
     def __init__(
         self,
@@ -95,14 +95,14 @@ class Supervisor:
         maker = Maker(identity, now())
         world = LabObjects(self.fleet, self.store, self.monitor, self.operator, self.machines, pace, maker)
         self.api = ApiServer(world, self.plan.api_port, access.token, *files)
-        self.orders: list[Order] = []  # executed actions
+        self.orders: list[Order] = []
         self.remembered: dict[bytes, bytes] = {}  # user keys with digests of their values
         self.runaway: Runaway | None = None
         self._controllers: list[threading.Thread] = []
         self._stopping = threading.Event()
 
     def start(self, keys: int) -> None:
-        """Start everything; returns when the lab is usable. Raises EtcdTuiError."""
+        """Start everything, and wait until the lab is usable. Raises EtcdTuiError."""
         self.fleet.start_kubelets(
             lambda host: self.say(f"starting etcd on {host.node.name} ({self.plan.version})")
         )
@@ -117,11 +117,11 @@ class Supervisor:
         self._wait_for_members()
         self.operator.adopt()
         if keys:
-            self.say(f"writing {keys} keys like a cluster's")
+            self.say(f"writing {keys} sample keys")
             try:
                 content.write(self.plan.nodes[0], keys, cluster_version(self.api.world))
             except OSError as exc:
-                raise CommandFailed(f"etcd did not take the lab's keys: {exc}.") from exc
+                raise CommandFailed(f"Could not write the sample keys to etcd: {exc}.") from exc
         self.say("starting the API server and the etcd operator")
         self.api.start()
         self._controllers = [self._spawn(self.machines.work), self._spawn(self.operator.work)]
@@ -143,14 +143,14 @@ class Supervisor:
         self.fleet.close()
 
     def post(self, path: str, body: Document) -> Document:
-        """Send a request to a healthy member. Raises NotAllowed without one, and OSError."""
+        """Send a request to a healthy member. Raises OSError, or NotAllowed if no member is healthy."""
         for node in self.operator.plan().nodes:
             if self.monitor.healthy(node.name):
                 return self.monitor.post(node.name, path, body)
-        raise NotAllowed("No member of this lab serves reads and writes now.")
+        raise NotAllowed("No member of this lab is serving reads and writes right now.")
 
     def _spawn(self, work: Callable[..., None], *arguments: object) -> threading.Thread:
-        """Run ``work`` in a thread; its last argument is an event that asks it to end."""
+        """Run ``target`` in a thread. Its last argument is an event that tells it to stop."""
         thread = threading.Thread(target=work, args=(*arguments, self._stopping), daemon=True)
         thread.start()
         return thread
@@ -172,7 +172,7 @@ class Supervisor:
         return access, files
 
     def _found_cluster(self, access: tree.ApiAccess) -> None:
-        """State after an installation: nodes, secrets, operators, and the static pods on every host."""
+        """Create what an installer would: nodes, secrets, operators and the static pods on each host."""
         for node, kind in self.keyring.list_missing(self.plan.nodes):
             self.keyring.issue(node, kind)
         self.keyring.collect(self.plan.nodes)
@@ -205,8 +205,8 @@ class Supervisor:
                 )
 
     def _watch_api(self, stopping: threading.Event) -> None:
-        # The API runs while any host has its static pod, as behind a load balancer. Each restarted one ends
-        # all watches, because one process simulates all of them.
+        # The API is up while any host runs its static pod, as behind a load balancer. A restart of any
+        # of those pods ends all watches, because one process simulates all of them.
         known = self._api_servers()
         while not stopping.wait(0.5):
             backends = self._api_servers()
@@ -219,13 +219,13 @@ class Supervisor:
             known |= backends
 
     def _api_servers(self) -> set[str]:
-        """IDs of the running containers; a restarted one has a new ID."""
+        """Return the IDs of the running kube-apiserver containers. A restarted one has a new ID."""
         ready = [host for host in self.fleet.hosts if host.ready]
         found = (state for host in ready for state in host.kubelet.containers("kube-apiserver"))
         return {state.id for state in found if state.name == "kube-apiserver"}
 
     def _tell_of_hosts(self) -> None:
-        """Write the files that name the hosts, for new clients."""
+        """Write known_hosts and clusters.toml, so that new clients know the current hosts."""
         known = set(self.store.names(NODES))
         hosts = [h for h in self.fleet.hosts if h.power is not Power.DESTROYED or h.node.name in known]
         lines = "".join(f"{host.ssh.host_key_line}\n" for host in hosts)
@@ -281,5 +281,5 @@ def _last_words(kubelet: Kubelet) -> str:
     for state in kubelet.containers("etcd"):
         if state.name == "etcd" and Path(state.log).exists():
             lines = Path(state.log).read_text(encoding="utf-8", errors="replace").strip().splitlines()
-            return f"Its last words: {lines[-1]}" if lines else ""
+            return f"Its last log line: {lines[-1]}" if lines else ""
     return ""

@@ -1,4 +1,4 @@
-"""Durations of the lab's controllers: some seconds instead of minutes, and less in tests."""
+"""How long the lab's controllers take: seconds instead of minutes, and even less in tests."""
 
 from __future__ import annotations
 
@@ -8,21 +8,23 @@ from typing import Self
 
 @dataclass(frozen=True, slots=True)
 class Pace:
-    """Delays of all controllers in seconds, apart from etcd's own."""
+    """The delays of all controllers, in seconds. etcd's own timing is not affected."""
 
-    notice: float = 2.0  # until a silent node is NotReady
+    notice: float = 2.0  # until an unreachable node is NotReady
     remove: float = 2.0  # until a deleted machine is gone
     build: float = 5.0  # until a new machine has a host
     boot: float = 2.0  # until the kubelet of a new host requests its certificates
     join: float = 1.0  # from the approval of a certificate to its effect
     install: float = 2.5  # for an installer pod on one node
-    ports: float = 1.0  # until etcd's ports are free after its end
+    ports: float = 1.0  # until etcd's ports are free after it exits
     settle: float = 1.0  # until a changed specification becomes a revision
     sign: float = 1.0  # for the etcd operator to issue one certificate
-    report: float = 2.0  # between two of its checks of members and nodes; its conditions lag by one or two
-    renew: float = 2.0  # between two renewals of its Lease
-    takeover: float = 12.0  # from the end of an outage of the API until it has its Lease again
+    # between the operator's checks of members and nodes; conditions lag by one or two
+    report: float = 2.0
+    renew: float = 2.0  # between two renewals of the operator's Lease
+    # from the end of an API outage until the operator has its Lease again
+    takeover: float = 12.0
 
     def scaled(self, factor: float) -> Self:
-        """All delays multiplied by ``factor``."""
+        """Return a copy with all delays multiplied by ``factor``."""
         return type(self)(**{field.name: getattr(self, field.name) * factor for field in fields(self)})

@@ -1,4 +1,4 @@
-"""Creates the folders and files of a control plane host as in OpenShift."""
+"""Creates the directories and files of a control plane host, laid out as in OpenShift."""
 
 from __future__ import annotations
 
@@ -23,9 +23,9 @@ from etcdtui.lab.releases import LabRelease, kept
 
 _FILES = Path(__file__).parent / "files"
 _SHELL_TOOLS = ("sudo", "chronyc", "crictl", "df", "hostname", "podman", "systemctl")
-# Tools with the host's values: containers share its kernel and disks, the etcd pod also its host name.
+# Tools that report the host's values. Containers share its kernel and disks, and etcd's pod also its host
+# name.
 _CONTAINER_TOOLS = ("date", "df", "hostname")
-# Common parts of several scripts.
 _PARTS = {
     "RESTORE_ARGUMENTS": "script-restore-arguments",
     "BEGIN": "script-begin",
@@ -39,7 +39,7 @@ _ABSENT = ("etcd", "etcdctl", "etcdutl", "kubectl", "oc", "crictl", "podman", "d
 
 @dataclass(frozen=True, slots=True)
 class ApiAccess:
-    """Access data of the lab's API."""
+    """What a client needs to connect to the lab's API."""
 
     url: str
     authority: bytes
@@ -47,7 +47,7 @@ class ApiAccess:
 
 
 def write_image(plan: Plan, binaries: Binaries) -> None:
-    """Create the folder that represents the etcd image."""
+    """Create the directory that represents the etcd image."""
     plan.image.mkdir(parents=True, exist_ok=True)
     for program in (binaries.etcd, binaries.etcdctl, binaries.etcdutl):
         if program is not None:
@@ -55,9 +55,10 @@ def write_image(plan: Plan, binaries: Binaries) -> None:
 
 
 def system_path(plan: Plan) -> tuple[str, Callable[[], None]]:
-    """PATH of a host without its own tools, and a function that prepares it.
+    """Return the PATH of a host without its own tools, and a function to call before that PATH is used.
 
-    If this machine has programs that a new host lacks, it is a folder with links to all others.
+    If this machine has programs that a new host lacks, the PATH is a directory with links to all other
+    programs.
     """
     folders = list(dict.fromkeys(str(Path(f).resolve()) for f in _SYSTEM if Path(f).is_dir()))
     if not any((Path(folder) / name).exists() for folder in folders for name in _ABSENT):
@@ -76,7 +77,7 @@ def _link_programs(into: Path, folders: list[str]) -> None:
 
 
 def session_environment(plan: Plan, node: Node, path: str) -> dict[str, str]:
-    """Environment of a login on this host."""
+    """Return the environment of a login on this host."""
     return {
         "PATH": f"{node.at(places.BIN)}:{path}",
         "HOME": str(node.at(places.HOME)),
@@ -90,7 +91,7 @@ def session_environment(plan: Plan, node: Node, path: str) -> dict[str, str]:
 
 
 def write_host(plan: Plan, node: Node, path: str) -> None:
-    """Create a new host: folders and tools, without parts of the cluster."""
+    """Create the directories and tools of a new host, without anything that belongs to the cluster."""
     for folder in (places.HOME, places.LAB_MARKS, places.MANIFESTS, "/run", "/var/log", "/var/tmp", "/tmp"):
         node.at(folder).mkdir(parents=True, exist_ok=True)
     node.at(places.DATA).mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -117,7 +118,7 @@ def write_etcd(
 
 
 def write_companion(plan: Plan, node: Node, api: ApiAccess, name: str, revision: int) -> None:
-    """Install another static pod on a host."""
+    """Install one of the other static pods on a host."""
     if name == "kube-apiserver-pod":
         write_private(node.at(_NODE_KUBECONFIG), kubeconfig(api, "system:admin").encode())
     _write_pod(plan, node, name, revision, manifests.companion_pod(name, revision))
@@ -143,7 +144,7 @@ def _write_pod(plan: Plan, node: Node, name: str, revision: int, pod: dict[str, 
 
 
 def kubeconfig(api: ApiAccess, context: str) -> str:
-    """A kubeconfig with one context. JSON is valid YAML and needs no library."""
+    """Return a kubeconfig with one context. It is JSON, which is valid YAML and needs no library."""
     authority = base64.b64encode(api.authority).decode()
     document = {
         "apiVersion": "v1",
@@ -159,7 +160,7 @@ def kubeconfig(api: ApiAccess, context: str) -> str:
 
 
 def write_tool(plan: Plan, node: Node, name: str, values: Mapping[str, str]) -> None:
-    """Install an additional tool on a host's PATH; ``values`` extend those of every tool."""
+    """Install an additional tool on a host's PATH. ``values`` are added to the usual template values."""
     path = f"{plan.directory / 'system'}:/usr/bin:/bin"
     known = {**_values(plan, node), "SYSTEM_PATH": path}
     _write(node.at(f"{places.BIN}/{name}"), _filled(name, {**known, **values}), 0o755)
@@ -195,7 +196,7 @@ def _values(plan: Plan, node: Node) -> dict[str, str]:
 
 
 def script(era: LabRelease, name: str) -> str:
-    """Text of an OpenShift script for a release, without values of a host."""
+    """Return the text of an OpenShift script for a release, with the host's placeholders still in it."""
     text = _read(name)
     for key, part in _PARTS.items():
         text = text.replace(f"@{key}@", _read(part).rstrip("\n"))

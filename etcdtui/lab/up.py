@@ -25,7 +25,7 @@ from etcdtui.lab.supervisor import Supervisor
 from etcdtui.lab.timing import Pace
 
 KEYS = 3000
-FAILED, USAGE = 1, 64  # exit codes; 64 as everywhere in etcdtui
+FAILED, USAGE = 1, 64  # 64 as everywhere in etcdtui
 _SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
@@ -43,10 +43,10 @@ def run(
     say: Callable[[str], None] = print,
     until_stdin_closes: bool = False,
 ) -> int:
-    """Start a lab in ``directory``, print the path of its clusters.toml, run until a signal or the end of
-    standard input, and remove everything.
+    """Run a lab in ``directory`` until a signal arrives or standard input closes, then remove everything.
 
-    Returns 0, FAILED after an error message, or USAGE.
+    Once the lab is up, print the path of its clusters.toml. Return 0, EXIT_FAILED after an error message, or
+    EXIT_USAGE.
     """
     nodes = NODES_OF[topology] if nodes is None else nodes
     try:
@@ -90,7 +90,7 @@ def run(
             say(str(exc))
             return FAILED
         except OSError as exc:
-            say(f"The lab cannot be built in {directory}: {exc}.")
+            say(f"Cannot build the lab in {directory}: {exc}.")
             return FAILED
         finally:
             if lab is not None:
@@ -110,27 +110,29 @@ def _unbreakable(say: Callable[[str], None]) -> Callable[[str], None]:
 def checked(
     directory: Path, *, nodes: int, ssh: str, keys: int, pace: float = 1.0, timezone: str = ""
 ) -> Path:
-    """The absolute directory, if all options are valid. Raises ConfigError."""
+    """Check the options and return the absolute directory. Raises ConfigError."""
     if not 1 <= nodes <= 9:
-        raise ConfigError(f"A lab has 1 to 9 nodes, not {nodes}.")
+        raise ConfigError(f"A lab must have 1 to 9 nodes, not {nodes}.")
     if ssh not in (*SSH_KINDS, NO_SSH):
         raise ConfigError(f"There is no SSH server {ssh!r}.", f"Known: {', '.join(SSH_KINDS)}.")
     if keys < 0:
         raise ConfigError(f"A lab cannot have {keys} keys.")
     if not 0 <= pace <= 100:
-        raise ConfigError(f"A lab cannot take {pace} times as long.")
+        raise ConfigError(f"The pace must be between 0 and 100, not {pace}.")
     if timezone and timezone not in zoneinfo.available_timezones():
-        raise ConfigError(f"There is no time zone {timezone!r}.", "Write it like Asia/Taipei.")
-    # Not resolve(), to keep the path as typed.
+        raise ConfigError(f"There is no time zone {timezone!r}.", "Use a name such as Asia/Taipei.")
+    # resolve() is not used, so that the path stays as the user typed it.
     directory = Path(os.path.abspath(directory.expanduser()))
     if not re.fullmatch(r"[\w./+,=@-]+", str(directory)):
-        raise ConfigError(f"The path {str(directory)!r} has blanks or signs in it that a lab cannot bear.")
+        raise ConfigError(f"A lab cannot use {str(directory)!r}: the path has spaces or special characters.")
     return directory
 
 
 def _claim(directory: Path) -> list[Path]:
-    """Create or take over the directory; returns the paths to remove at the
-    end. Raises NotAllowed or ConfigError."""
+    """Create or take over the directory, and return the paths to remove at the end.
+
+    Raises NotAllowed or ConfigError.
+    """
     try:
         if not directory.exists():
             directory.mkdir(parents=True, mode=0o700)
@@ -138,13 +140,13 @@ def _claim(directory: Path) -> list[Path]:
         if places.lab_file(directory).exists():
             _take_over(directory)
         elif any(directory.iterdir()):
-            raise NotAllowed(f"{directory} is not empty, and not a lab.", "Name an empty or a new folder.")
+            raise NotAllowed(f"{directory} is not empty and is not a lab.", "Use a new or empty directory.")
     except OSError as exc:
-        raise ConfigError(f"The lab's folder {directory} cannot be made: {exc.strerror}.") from exc
+        raise ConfigError(f"Cannot create the lab's directory {directory}: {exc.strerror}.") from exc
     return [directory / name for name in _OURS]
 
 
-# Everything that a lab creates in its folder.
+# Everything that a lab creates in its directory.
 _OURS = (
     "nodes",
     "image",
@@ -167,7 +169,7 @@ def _take_over(directory: Path) -> None:
     with contextlib.suppress(EtcdTuiError):
         control.send(directory, "status", timeout=5)
         raise NotAllowed(
-            f"A lab is running in {directory} (process {pid}).", "Stop it, or name another folder."
+            f"A lab is running in {directory} (process {pid}).", "Stop it, or use another directory."
         )
     leftovers = Reaper()
     for name in _OURS:
@@ -177,7 +179,7 @@ def _take_over(directory: Path) -> None:
 
 @contextlib.contextmanager
 def _until(ending: threading.Event, until_stdin_closes: bool) -> Iterator[None]:
-    """Set ``ending`` at the first signal, or when standard input ends."""
+    """Set ``stopping`` at the first signal, or when standard input closes."""
     main = threading.current_thread() is threading.main_thread()
     before = {}
     if main:

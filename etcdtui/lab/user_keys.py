@@ -1,4 +1,4 @@
-"""User keys in etcd: recorded before a fault, compared after it, and additional ones."""
+"""Records the users' keys in etcd before a fault, compares them afterwards, and writes additional ones."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ _OF_THE_CLUSTER = PREFIX.encode()  # constantly renewed by the cluster
 
 @dataclass(frozen=True, slots=True)
 class Difference:
-    """Comparison with the recorded keys: number of missing and changed ones.
+    """How many of the recorded keys are missing or changed.
 
-    ``before`` and ``now``: digests of their values.
+    ``before`` and ``now`` are digests of their values.
     """
 
     keys: int
@@ -35,7 +35,7 @@ class Difference:
 
 
 def compare(before: Mapping[bytes, bytes], now: Mapping[bytes, bytes]) -> Difference:
-    """Compare the recorded keys; later ones are ignored."""
+    """Compare the recorded keys with the current ones. Keys that were added later are ignored."""
     same = {key: now[key] for key in before if key in now}
     return Difference(
         keys=len(before),
@@ -47,7 +47,7 @@ def compare(before: Mapping[bytes, bytes], now: Mapping[bytes, bytes]) -> Differ
 
 
 def digest(keys: Mapping[bytes, bytes]) -> str:
-    """SHA-256 in hex over all keys and values."""
+    """Return the SHA-256 of all keys and values, in hexadecimal."""
     whole = hashlib.sha256()
     for key in sorted(keys):
         whole.update(hashlib.sha256(key).digest() + keys[key])
@@ -56,20 +56,20 @@ def digest(keys: Mapping[bytes, bytes]) -> str:
 
 @action("remember-keys", On.LAB)
 def remember_keys(lab: Supervisor) -> str:
-    """Remember every key of users, and what it holds."""
+    """Record all user keys and their values, for compare-keys."""
     lab.remembered = dict(_held(lab))
-    return f"{len(lab.remembered)} keys are remembered."
+    return f"Recorded {len(lab.remembered)} keys."
 
 
 @action("compare-keys", On.LAB, looks=True)
 def compare_keys(lab: Supervisor) -> str:
-    """Compare the keys of users with those remembered, as JSON."""
+    """Compare the user keys with those from remember-keys, and print the result as JSON."""
     return json.dumps(asdict(compare(lab.remembered, dict(_held(lab)))))
 
 
 @action("more-keys", On.LAB)
 def more_keys(lab: Supervisor) -> str:
-    """Write some more keys, as users do."""
+    """Write a few more keys, as users would."""
     for number in range(_MORE):
         key = f"/kubernetes.io/configmaps/shop-production/late-order-{number:03d}"
         _answer(lab, "/v3/kv/put", {"key": encode(key.encode()), "value": encode(f"order {number}".encode())})
@@ -77,7 +77,7 @@ def more_keys(lab: Supervisor) -> str:
 
 
 def _held(lab: Supervisor) -> Iterator[tuple[bytes, bytes]]:
-    """User keys with digests of their values, from one revision."""
+    """Yield each user key with a digest of its value, all from the same revision."""
     start, revision = b"\0", 0
     while True:
         wanted = {"key": encode(start), "range_end": encode(b"\0"), "limit": _PAGE, "revision": revision}
@@ -98,4 +98,4 @@ def _answer(lab: Supervisor, path: str, body: dict[str, Any]) -> dict[str, Any]:
     try:
         return lab.post(path, body)
     except OSError as exc:
-        raise CommandFailed(f"etcd did not answer: {exc}.") from exc
+        raise CommandFailed(f"etcd did not respond: {exc}.") from exc

@@ -18,7 +18,7 @@ except ImportError:
 
 
 def load(text: str) -> Any:
-    """Parse ``text``. Raises ValueError with a sentence."""
+    """Parse ``text``. Raises ValueError if it is not valid YAML."""
     try:
         return yaml.load(text, Loader=SafeLoader)
     except yaml.YAMLError as exc:
@@ -26,7 +26,7 @@ def load(text: str) -> Any:
 
 
 def dump(document: Any) -> str:
-    """``document`` as block YAML; multi-line strings stay readable."""
+    """Return ``document`` as block-style YAML in which multi-line strings stay readable."""
     return str(yaml.dump(document, Dumper=_Dumper, sort_keys=False, default_flow_style=False, width=10000))
 
 

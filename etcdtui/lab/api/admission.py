@@ -1,4 +1,4 @@
-"""Admission of pods: the client's permissions, and the pod security level of the namespace."""
+"""Admission checks for pods: the client's permissions, and the pod security level of the namespace."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _ALLOWED_METADATA = ("name", "namespace", "labels", "annotations")
 
 
 def create(world: LabObjects, namespace: str, body: Any, *, dry: bool) -> Document:
-    """Create a pod on the given node. Raises ApiRefusal."""
+    """Create a pod on the node that its spec names. Raises ApiRefusal."""
     meta, spec = dict(body["metadata"]), body.get("spec") or {}
     containers = spec.get("containers") or []
     name = meta.get("name") or (meta["generateName"] + suffix() if meta.get("generateName") else "")
@@ -39,7 +39,7 @@ def create(world: LabObjects, namespace: str, body: Any, *, dry: bool) -> Docume
 
 
 def delete(world: LabObjects, namespace: str, name: str, body: Any) -> Document | None:
-    """Delete a pod created by a client; None for other pods. Raises ApiRefusal."""
+    """Delete and return a pod that a client created. Return None for any other pod. Raises ApiRefusal."""
     found = next((p for p in world.pods.listed(namespace) if p["metadata"]["name"] == name), None)
     if found is None:
         return None
@@ -51,7 +51,7 @@ def delete(world: LabObjects, namespace: str, name: str, body: Any) -> Document 
 
 
 def _admitted(world: LabObjects, namespace: str, name: str, spec: Document) -> None:
-    """Pod security admission. Raises ApiRefusal."""
+    """Raise ApiRefusal if the pod violates the pod security level of its namespace."""
     level = world.pods.security.get(namespace, "privileged")
     if level == "privileged":
         return
@@ -71,7 +71,7 @@ def _admitted(world: LabObjects, namespace: str, name: str, spec: Document) -> N
 
 
 def review(asking: Account, body: Any) -> Document:
-    """SelfSubjectAccessReview."""
+    """Answer a SelfSubjectAccessReview."""
     told = ((body or {}).get("spec") or {}).get("resourceAttributes") or {}
     resource = "/".join(filter(None, (told.get("resource"), told.get("subresource"))))
     keys = ("group", "namespace", "name")

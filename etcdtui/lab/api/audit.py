@@ -1,4 +1,4 @@
-"""The audit log of the lab's API server: a line of JSON for each request, in the fields of the real one."""
+"""The audit log of the lab's API server. Each request is a line of JSON with the real server's fields."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from etcdtui.lab.metadata import now
 
 
 def log_of(directory: Path) -> Path:
-    """Path of the log in the lab ``directory``."""
+    """Return the path of the audit log of the lab in ``directory``."""
     return directory / "api" / "audit.log"
 
 
 def note(directory: Path, user: str, method: str, uri: str) -> None:
-    """Log a request, before it is processed."""
+    """Log a request before it is processed."""
     asked = rights.wanted(method, uri.partition("?")[0].rstrip("/"))
     event = {
         "requestReceivedTimestamp": now(),

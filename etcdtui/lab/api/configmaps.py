@@ -24,19 +24,22 @@ _PATH = re.compile(r"/api/v1(?:/namespaces/([^/]+))?/configmaps(?:/([^/]+))?")
 
 @dataclass(frozen=True, slots=True)
 class Asked:
-    """Requested objects in an API path; an empty ``namespace`` means all, an empty ``name`` a list."""
+    """The ConfigMaps that an API path asks for.
+
+    An empty ``namespace`` means all namespaces, and an empty ``name`` means a list.
+    """
 
     namespace: str
     name: str
 
     def fits(self, item: Document) -> bool:
-        """Whether the request includes this object."""
+        """Return whether the query includes this object."""
         meta = item["metadata"]
         return self.namespace in ("", meta["namespace"]) and self.name in ("", meta["name"])
 
 
 def asked(path: str) -> Asked | None:
-    """Parse a path; None unless it is about ConfigMaps."""
+    """Parse an API path. Return None if it does not refer to ConfigMaps."""
     match = _PATH.fullmatch(path)
     if match is None or (match[2] and not match[1]):
         return None
@@ -44,13 +47,13 @@ def asked(path: str) -> Asked | None:
 
 
 def known(key: bytes) -> bool:
-    """Whether the key belongs to an object: a namespace and a name, nothing else."""
+    """Return whether the key is the ConfigMap prefix followed by exactly a namespace and a name."""
     parts = key.removeprefix(PREFIX).split(b"/")
     return key.startswith(PREFIX) and len(parts) == 2 and all(parts)
 
 
 def made(key: bytes, value: bytes, revision: int) -> Document:
-    """Object of a ``known`` key; ``revision``: of its last change."""
+    """Build the object for a ConfigMap key. ``revision`` is the revision of its last change."""
     namespace, name = key.removeprefix(PREFIX).decode("utf-8", "replace").split("/")
     return {
         "metadata": {"name": name, "namespace": namespace, "resourceVersion": str(revision)},
@@ -59,13 +62,13 @@ def made(key: bytes, value: bytes, revision: int) -> Document:
 
 
 def ask(monitor: Monitor, node: Node) -> dict[str, Any]:
-    """List them from a member with a linearizable read. Raises OSError."""
+    """List the ConfigMaps from one member with a linearizable read. Raises OSError."""
     span = {"key": encode(PREFIX), "range_end": encode(RANGE_END)}
     return monitor.post(node.name, "/v3/kv/range", span)
 
 
 def held(answer: dict[str, Any]) -> dict[bytes, Document]:
-    """Objects in etcd's response to a range request, by key."""
+    """Return the ConfigMaps in etcd's response to a range request, by key."""
     found = {}
     for kv in answer.get("kvs", []):
         key = base64.b64decode(kv["key"])

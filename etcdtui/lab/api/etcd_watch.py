@@ -1,4 +1,4 @@
-"""etcd's watch through the JSON gateway of one member: changes since a revision."""
+"""Watches etcd for changes since a revision, through the JSON gateway of one member."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from etcdtui.lab import paths as places
 from etcdtui.lab.members import access, connect, encode
 from etcdtui.lab.paths import Node
 
-_DEADLINE = 2.0  # seconds to connect
+_DEADLINE = 2.0  # seconds
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,8 +27,10 @@ class Change:
 
 @dataclass(frozen=True, slots=True)
 class WatchEvents:
-    """A watch response. ``cancelled``: why etcd ended the watch, for example
-    because the revision is compacted."""
+    """A watch response.
+
+    ``cancel_reason`` says why etcd ended the watch, for example because the revision has been compacted.
+    """
 
     changes: tuple[Change, ...]
     cancelled: str = ""
@@ -43,7 +45,7 @@ def parse_events(line: bytes) -> WatchEvents:
         result = document["result"]
         changes = tuple(_change(event) for event in result.get("events", []))
     except (ValueError, KeyError, TypeError) as exc:
-        raise OSError(f"etcd's watch said what is not understood: {exc!r}") from exc
+        raise OSError(f"cannot parse etcd's watch response: {exc!r}") from exc
     if not result.get("canceled"):
         return WatchEvents(changes)
     compacted = result.get("compact_revision", "0")
@@ -58,13 +60,14 @@ def _change(event: dict[str, Any]) -> Change:
 
 
 def watch(node: Node, key: bytes, end: bytes, start: int, silence: float) -> Iterator[WatchEvents | None]:
-    """Changes of keys in [``key``, ``end``) from revision ``start`` on; a future revision is waited for.
+    """Yield the changes to keys in [``key``, ``range_end``), starting at ``start_revision``.
 
-    Returns None after each ``silence`` seconds without a change. Raises OSError when the connection ends.
+    If that revision is in the future, wait for it. Yield None whenever ``idle_seconds`` pass without a
+    change. Raises OSError when the connection ends.
     """
     wanted = {"key": encode(key), "range_end": encode(end), "start_revision": str(start)}
     body = json.dumps({"create_request": wanted}).encode()
-    # HTTP/1.0 has no chunked encoding: the body is lines until the end.
+    # HTTP/1.0 has no chunked encoding, so the body is plain lines until the connection closes.
     head = f"POST /v3/watch HTTP/1.0\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n"
     plain = connect(node, _DEADLINE)
     with plain, access(node).wrap_socket(plain, server_hostname=places.LOOPBACK) as connection:
@@ -73,7 +76,7 @@ def watch(node: Node, key: bytes, end: bytes, start: int, silence: float) -> Ite
         lines = _lines(connection)
         status = next((line for line in lines if line is not None), b"")
         if status.split()[1:2] != [b"200"]:
-            raise OSError(f"etcd of {node.name} gives no watch: {status.decode(errors='replace')}")
+            raise OSError(f"etcd on {node.name} refused the watch: {status.decode(errors='replace')}")
         for line in lines:
             if line == b"":
                 break  # end of the header
@@ -93,6 +96,6 @@ def _lines(connection: socket.socket) -> Iterator[bytes | None]:
             yield None
             continue
         if not data:
-            raise OSError("etcd ended the connection of the watch")
+            raise OSError("etcd closed the watch connection")
         *lines, rest = (rest + data).split(b"\n")
         yield from (line.rstrip(b"\r") for line in lines)

@@ -1,4 +1,4 @@
-"""``pods/exec``: a command in a container, with its streams in channels of a WebSocket."""
+"""Implements ``pods/exec``: runs a command in a container and carries its streams over WebSocket channels."""
 
 from __future__ import annotations
 
@@ -20,14 +20,18 @@ from etcdtui.lab.metadata import Document
 
 V4, V5 = "v4.channel.k8s.io", "v5.channel.k8s.io"
 _STDIN, _STDOUT, _STDERR, _STATUS, _CLOSE = 0, 1, 2, 3, 255
-_PIECE = 32 * 1024  # bytes in one message, as in the real server
-_INPUT = 256 * 1024  # maximum bytes of unread input
+_PIECE = 32 * 1024  # the same as in the real server
+_INPUT = 256 * 1024
 _LOOK = 0.25  # seconds between checks whether the container still runs
 
 
 @dataclass(frozen=True, slots=True)
 class Rules:
-    """``idle``: seconds without traffic after which a load balancer closes the connection."""
+    """Options of an exec session.
+
+    ``idle_timeout`` is the number of seconds without traffic after which a load balancer closes the
+    connection.
+    """
 
     protocol: str
     stdin: bool
@@ -35,9 +39,9 @@ class Rules:
 
 
 def run(messages: Messages, entered: Entered, rules: Rules, there: Callable[[], bool]) -> None:
-    """Run the command until it ends, the client disconnects, or its container is not ``there``.
+    """Run the command until it exits, the client disconnects, or its container stops.
 
-    As in a real cluster, a disconnect does not kill the command, but closes its input.
+    As in a real cluster, a disconnect closes the command's input but does not kill it.
     """
     try:
         process = subprocess.Popen(
@@ -69,7 +73,7 @@ def run(messages: Messages, entered: Entered, rules: Rules, there: Callable[[], 
 
 
 class _Session:
-    """Connects one process with one client."""
+    """Connects one process to one client."""
 
     def __init__(
         self, messages: Messages, process: subprocess.Popen[bytes], rules: Rules, entered: Entered
@@ -85,7 +89,10 @@ class _Session:
             os.set_blocking(number, False)
 
     def serve(self, there: Callable[[], bool]) -> int | None:
-        """Serve until the end; returns the exit code, or None without a client."""
+        """Relay the streams until the command exits.
+
+        Return its exit code, or None if the session broke off.
+        """
         heard = time.monotonic()
         while self._channels or self._process.poll() is None:
             if self._turn():
@@ -96,7 +103,7 @@ class _Session:
         return code if code >= 0 else 128 - code
 
     def _turn(self) -> bool:
-        """Wait briefly for events and process them; returns whether any data was transferred."""
+        """Wait briefly for events and process them. Return whether any data was transferred."""
         poll = select.poll()
         poll.register(self._messages, self._messages.events(reading=len(self._input) < _INPUT))
         if not self._messages.full:
@@ -131,7 +138,7 @@ class _Session:
             self._input_ends = True
 
     def _as_here(self, typed: bytes) -> bytes:
-        """Complete lines typed into a shell, with container paths replaced by local ones."""
+        """Return the complete lines typed into a shell, with container paths replaced by local ones."""
         lines, end, self._typed = (self._typed + typed).rpartition(b"\n")
         text = mounted((lines + end).decode("utf-8", "surrogateescape"), self._entered.mounts)
         return text.encode("utf-8", "surrogateescape")

@@ -20,7 +20,11 @@ _ETCD = "openshift-etcd"
 def find(
     world: LabObjects, path: str, container: str, words: Sequence[str]
 ) -> tuple[Entered, Callable[[], bool]]:
-    """The command in its container, and a function that tells whether that still runs. Raises ApiRefusal."""
+    """Return the command as it runs in its container, and a function that checks that the container is
+    running.
+
+    Raises ApiRefusal.
+    """
     match = _PATH.match(path)
     if match is None:
         raise no_such_path()
@@ -41,7 +45,7 @@ def find(
 
 
 def log(world: LabObjects, path: str, query: Mapping[str, str]) -> str:
-    """Log of a container in the etcd pod, or of the previous one. Raises ApiRefusal."""
+    """Return the log of a container in the etcd pod, or of its previous instance. Raises ApiRefusal."""
     match = _PATH.match(path)
     host = next((h for h in world.cluster_hosts() if match and match[2] == f"etcd-{h.node.name}"), None)
     if match is None or host is None or "etcd" not in host.kubelet.pods():
@@ -63,7 +67,7 @@ def log(world: LabObjects, path: str, query: Mapping[str, str]) -> str:
 def _static(host: Host, pod: str, container: str, words: Sequence[str]) -> tuple[Entered, Callable[[], bool]]:
     _reached(host)
     states = host.kubelet.containers("etcd")
-    # Like the real server: the first container by default.
+    # Like the real server, default to the first container.
     found = next((state for state in states if state.name == (container or states[0].name)), None)
     if found is None:
         raise bad_request(f"container {container} is not valid for pod {pod}")
@@ -79,8 +83,7 @@ def _static(host: Host, pod: str, container: str, words: Sequence[str]) -> tuple
 
 
 def _reached(host: Host) -> None:
-    """Raises ApiRefusal if the kubelet does not accept connections: the API
-    reports that as an internal error."""
+    """Raise ApiRefusal if the kubelet does not accept connections. The API reports an internal error."""
     if host.power is not Power.ON or not host.serving:
         text = "error dialing backend: dial tcp 127.0.0.1:10250: connect: connection refused"
         raise ApiRefusal(HTTPStatus.INTERNAL_SERVER_ERROR, "InternalError", text)

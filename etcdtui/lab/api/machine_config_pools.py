@@ -16,7 +16,7 @@ _FAILED = ("Degraded", "Unreconcilable")
 
 
 def pools(world: LabObjects) -> list[Document]:
-    """All pools with a status computed from their nodes."""
+    """Return all pools, each with a status computed from its nodes."""
     nodes = objects.nodes(world)
     return [{**kept, "status": _status(world, kept, nodes)} for kept in world.store.list(POOLS)]
 
@@ -49,7 +49,7 @@ def _status(world: LabObjects, pool: Document, nodes: list[Document]) -> Documen
 
 
 def _has(node: Document, wanted: str = "") -> bool:
-    """Whether a node has its desired configuration, and no update is in progress."""
+    """Return whether a node has its desired configuration and no update is in progress."""
     current = _annotation(node, CURRENT)
     return current == _annotation(node, DESIRED) == (wanted or current) and _annotation(node, STATE) == "Done"
 

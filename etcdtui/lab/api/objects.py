@@ -38,7 +38,7 @@ CLUSTER_OPERATORS = (
 
 @dataclass(frozen=True, slots=True)
 class LabObjects:
-    """Sources of all objects."""
+    """The parts of the lab from which all API objects are built."""
 
     fleet: Fleet
     store: Store
@@ -51,7 +51,7 @@ class LabObjects:
 
     @property
     def plan(self) -> Plan:
-        """The lab with the nodes known to the API."""
+        """The layout of the lab, limited to the nodes that the API knows."""
         return self.operator.plan()
 
     @property
@@ -60,16 +60,15 @@ class LabObjects:
         return self.machines.topology == "External"
 
     def cluster_hosts(self) -> list[Host]:
-        """Hosts of the nodes known to the API."""
+        """Return the hosts of the nodes that the API knows."""
         return [host for node in self.plan.nodes if (host := self.fleet.find(node.name)) is not None]
 
     def pod_is_there(self, host: Host, name: str) -> bool:
-        """Whether the host runs the static pod ``name``."""
         return host.ready and name in host.kubelet.pods()
 
 
 def nodes(lab: LabObjects) -> list[Document]:
-    """One for each node, Ready if its host's kubelet is."""
+    """Return all Nodes. A Node is Ready if the kubelet on its host is."""
     return [_node(lab, kept) for kept in lab.store.list(NODES)]
 
 
@@ -103,43 +102,43 @@ def _node(lab: LabObjects, kept: Document) -> Document:
 
 
 def own_taints(node: Document) -> Document:
-    """A Node without the taints computed from its state."""
+    """Return the Node without the taints that are computed from its state."""
     taints = [taint for taint in node["spec"].get("taints") or [] if taint.get("key") not in _COMPUTED]
     return {**node, "spec": {**node["spec"], "taints": taints}}
 
 
 def machines(lab: LabObjects) -> list[Document]:
-    """Control plane machines with their status."""
+    """Return the control plane machines with their status."""
     return [{**kept, "status": lab.machines.status(kept)} for kept in lab.store.list(MACHINES)]
 
 
 def machine_sets(lab: LabObjects) -> list[Document]:
-    """The active control plane machine set, if any."""
+    """Return the active control plane machine set, if there is one."""
     replicas = len(lab.store.names(MACHINES))
     status = {"replicas": replicas, "readyReplicas": sum(host.ready for host in lab.cluster_hosts())}
     return [{**kept, "status": status} for kept in lab.store.list(MACHINE_SETS)]
 
 
 def etcd_resource(lab: LabObjects) -> list[Document]:
-    """etcds/cluster, as maintained by its operator."""
+    """Return etcds/cluster as its operator maintains it."""
     if lab.hosted:
         return []
     return [lab.operator.read_resource("etcds")]
 
 
 def other_operator(lab: LabObjects, plural: str) -> list[Document]:
-    """kubeapiservers, kubecontrollermanagers or kubeschedulers, each with one object "cluster"."""
+    """Return the one object, "cluster", of kubeapiservers, kubecontrollermanagers or kubeschedulers."""
     return [lab.operator.read_resource(plural)]
 
 
 def cluster_operators(lab: LabObjects) -> list[Document]:
-    """Cluster operators; only those of etcd and the static pods have a changing status."""
+    """Return the cluster operators. Only those for etcd and the other static pods change their status."""
     elsewhere = ("etcd", *_ROLLOUTS) if lab.hosted else ()
     return [_cluster_operator(lab, name) for name in CLUSTER_OPERATORS if name not in elsewhere]
 
 
 def cluster_version(lab: LabObjects) -> Document:
-    """The ClusterVersion, installed some time ago, because a new cluster needs no backup yet."""
+    """Build the ClusterVersion. It is dated in the past, because a new cluster would need no backup yet."""
     installed = datetime.fromisoformat(lab.maker.born) - AGE
     told = installed.strftime("%Y-%m-%dT%H:%M:%SZ")
     version = lab.plan.era.openshift
@@ -170,7 +169,7 @@ def cluster_version(lab: LabObjects) -> Document:
 
 
 def infrastructure(lab: LabObjects) -> Document:
-    """The Infrastructure; its platform is "None" if hosts are installed by hand."""
+    """Build the Infrastructure object. Its platform is "None" if hosts are installed by hand."""
     platform = lab.machines.platform if lab.store.names(MACHINES) else "None"
     return {
         "metadata": lab.maker.meta("infrastructure", "cluster"),
@@ -187,7 +186,7 @@ def infrastructure(lab: LabObjects) -> Document:
 
 
 def network(lab: LabObjects) -> Document:
-    """The Network, as created by installers since 4.12."""
+    """Build the Network object, as installers have created it since 4.12."""
     told = {
         "networkType": "OVNKubernetes",
         "clusterNetwork": [{"cidr": "10.128.0.0/14", "hostPrefix": 23}],

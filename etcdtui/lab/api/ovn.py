@@ -1,5 +1,4 @@
-"""Simulated pods of OVN-Kubernetes: one on every node, and two of its
-control plane. Deleted ones are replaced."""
+"""Simulated OVN-Kubernetes pods: one on every node, and two control plane pods. Deleted pods are replaced."""
 
 from __future__ import annotations
 
@@ -15,7 +14,7 @@ _LOCK = threading.Lock()  # concurrent requests must not both create a missing p
 
 
 def pods(world: LabObjects) -> list[Document]:
-    """Pods, Ready if their hosts are."""
+    """Return the pods, after creating any that are missing. A pod is Ready if its host is."""
     hosts = {host.node.name: host for host in world.cluster_hosts()}
     wanted = [("ovnkube-node", name) for name in hosts]
     wanted += [("ovnkube-control-plane", name) for name in list(hosts)[:2]]

@@ -12,7 +12,7 @@ _NAMESPACE = "openshift-etcd"
 
 
 def pods(lab: LabObjects) -> list[Document]:
-    """The etcd pods, and similar ones that clients must ignore."""
+    """Return the etcd pods, along with similar pods that clients must ignore."""
     found: list[Document] = []
     if lab.hosted:
         return found

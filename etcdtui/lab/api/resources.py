@@ -21,7 +21,11 @@ _MACHINE_CONFIG = "machineconfiguration.openshift.io/v1"
 
 @dataclass(frozen=True, slots=True)
 class Resource:
-    """A collection. ``verbs``: permitted writes. ``keep``: the stored part of a changed object."""
+    """A collection in the API.
+
+    ``verbs`` lists the permitted writes. ``prepare_for_storage`` returns the part of a changed object that is
+    stored.
+    """
 
     path: str
     kind: str
@@ -30,7 +34,7 @@ class Resource:
     verbs: frozenset[str] = frozenset()
     check: Callable[[Document], None] = lambda document: None
     keep: Callable[[Document], Document] = lambda document: document
-    parts: frozenset[str] = frozenset()  # its subresources
+    parts: frozenset[str] = frozenset()
     served: Callable[[LabRelease], bool] = lambda era: True
 
     @property
@@ -39,18 +43,17 @@ class Resource:
 
     @property
     def name(self) -> str:
-        """Name in messages and in the store."""
+        """The name that is used in messages and in the store."""
         group = self.version.rpartition("/")[0]
         return f"{self.plural}.{group}" if group else self.plural
 
     @property
     def custom(self) -> bool:
-        """Whether it is a custom resource."""
         return self.version.rpartition("/")[0].endswith(".openshift.io")
 
 
 def stored(name: str, world: LabObjects) -> list[Document]:
-    """Objects that are returned as stored."""
+    """Return the objects of a resource exactly as they are stored."""
     return world.store.list(name)
 
 
@@ -73,7 +76,9 @@ def _machine_is_sound(document: Document) -> None:
         raise invalid("Machine", name, "spec.providerSpec.value: Required value: must not be empty")
     labels = document["metadata"].get("labels") or {}
     if labels.get("machine.openshift.io/cluster-api-machine-role") != "master":
-        raise invalid("Machine", name, "metadata.labels: Invalid value: this lab makes masters only")
+        raise invalid(
+            "Machine", name, "metadata.labels: Invalid value: this lab only creates control plane machines"
+        )
 
 
 def _operator_resource(plural: str, kind: str, made: Callable[[LabObjects], list[Document]]) -> Resource:
@@ -82,7 +87,7 @@ def _operator_resource(plural: str, kind: str, made: Callable[[LabObjects], list
 
 
 def _made_pods(namespace: str) -> Resource:
-    """Pods in a namespace without pods of the platform."""
+    """Return the pods resource of a namespace that holds only pods created by clients."""
     path = f"/api/v1/namespaces/{namespace}/pods"
     return Resource(path, "Pod", _CORE, lambda world: world.pods.listed(namespace))
 

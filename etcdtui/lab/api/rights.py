@@ -1,7 +1,7 @@
-"""Accounts of the lab's API and their permissions (RBAC).
+"""The accounts of the lab's API and their permissions (RBAC).
 
-Besides the administrator these are the accounts in ``api/accounts.json``: by token, each with its ``user``
-and the ``rules`` of its roles. Rules of a Role have a ``namespace``.
+Besides the administrator, there are the accounts in ``api/accounts.json``. That file maps each token to a
+``user`` and the ``rules`` of its roles. Rules that come from a Role have a ``namespace``.
 """
 
 from __future__ import annotations
@@ -21,13 +21,13 @@ _PATH = re.compile(
     r"/(?P<resource>[^/]+)(?:/(?P<name>[^/]+)(?:/(?P<part>[^/]+))?)?\Z"
 )
 _VERBS = {"POST": "create", "PUT": "update", "PATCH": "patch", "DELETE": "delete"}
-# Permitted for every account: queries of its own permissions.
+# Every account may query its own permissions.
 _ANYBODY = ("selfsubjectaccessreviews",)
 
 
 @dataclass(frozen=True, slots=True)
 class Asked:
-    """A required permission. ``resource`` includes the subresource: pods/exec."""
+    """The permission that a request needs. ``resource`` includes the subresource, as in pods/exec."""
 
     verb: str
     resource: str
@@ -38,7 +38,7 @@ class Asked:
 
 @dataclass(frozen=True, slots=True)
 class Account:
-    """``rules`` None: everything is permitted except ``denied``, for example "create pods"."""
+    """An API user. If ``rules`` is None, everything is permitted except ``denied``, such as "create pods"."""
 
     user: str
     rules: Sequence[Mapping[str, Any]] | None = None
@@ -50,7 +50,7 @@ class Account:
         return self.rules is None or any(_allows(rule, asked) for rule in self.rules)
 
     def check(self, method: str, path: str) -> None:
-        """Raises ApiRefusal if the account lacks the permission for a request."""
+        """Raise ApiRefusal if the account lacks the permission for a request."""
         asked = wanted(method, path)
         if asked is None or asked.resource in _ANYBODY or self.may(asked):
             return
@@ -58,7 +58,7 @@ class Account:
 
 
 def account(directory: Path, token: str) -> Account | None:
-    """The account with this token."""
+    """Return the account with this token, or None."""
     try:
         known = json.loads((directory / "api" / "accounts.json").read_text(encoding="utf-8"))
     except (OSError, ValueError):
@@ -68,7 +68,7 @@ def account(directory: Path, token: str) -> Account | None:
 
 
 def wanted(method: str, path: str) -> Asked | None:
-    """Permission required for a request; None for other paths."""
+    """Return the permission that a request needs, or None if the path does not name a resource."""
     match = _PATH.match(path)
     if match is None:
         return None
@@ -80,7 +80,7 @@ def wanted(method: str, path: str) -> Asked | None:
 
 
 def forbidden(user: str, asked: Asked) -> ApiRefusal:
-    """Error for a missing permission, with the message of the real server."""
+    """Return the error for a missing permission, worded as the real server words it."""
     where = f'in the namespace "{asked.namespace}"' if asked.namespace else "at the cluster scope"
     why = (
         f'User "{user}" cannot {asked.verb} resource "{asked.resource}" in API group "{asked.group}" {where}'

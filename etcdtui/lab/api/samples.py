@@ -1,4 +1,7 @@
-"""Sample objects, read from the lab's etcd: enough to compare them with a backup, and to plan a recovery."""
+"""Serves the sample objects in the lab's etcd.
+
+That is enough to compare them with a backup and to plan a recovery.
+"""
 
 from __future__ import annotations
 
@@ -19,12 +22,16 @@ from etcdtui.lab.sample_objects import KINDS, NAMESPACES, SampleKind, make_objec
 
 _VERSION = "|".join(sorted({kind.api_version for kind in KINDS}))
 _PATH = re.compile(rf"/apis?/({_VERSION})(?:(?:/namespaces/([^/]+))?/(\w+)(?:/([^/]+))?)?")
-_NAME = re.compile(r".+-\d{5}-[0-9a-f]{5}|holder-\d\d")  # of samples, and of the renewed leases
+# samples, and the leases that are renewed
+_NAME = re.compile(r".+-\d{5}-[0-9a-f]{5}|holder-\d\d")
 _KINDS = {(kind.api_version, kind.plural): kind for kind in KINDS}
 
 
 def read(path: str, get_world: Callable[[], LabObjects]) -> Document | None:
-    """A sample, a list of them, or the kinds of an API version; None for other paths. Raises ApiRefusal."""
+    """Return a sample, a list of samples, or the kinds of an API version, depending on the path.
+
+    Return None for any other path. Raises ApiRefusal.
+    """
     if (match := _PATH.fullmatch(path)) is None:
         return None
     version, namespace, plural, name = match.groups("")
@@ -49,15 +56,18 @@ def read(path: str, get_world: Callable[[], LabObjects]) -> Document | None:
 
 
 def refuse_creation(path: str) -> None:
-    """Raises ApiRefusal for a collection of samples: no controller here would act on what is created."""
+    """Raise ApiRefusal for a collection of samples, because no controller would act on a new object."""
     match = _PATH.fullmatch(path)
     if match and (match[1], match[3]) in _KINDS and not match[4] and _is_ours(match[2] or match[3]):
-        words = "the lab only imitates an API: it creates no such objects"
+        words = "the lab's API is only a simulation and cannot create these objects"
         raise ApiRefusal(HTTPStatus.METHOD_NOT_ALLOWED, "MethodNotAllowed", words)
 
 
 def _is_ours(place: str) -> bool:
-    """In other namespaces, collections belong to the imitated control plane, also where it has none."""
+    """Return whether ``scope`` is a sample namespace or the list of namespaces.
+
+    Collections in other namespaces belong to the simulated control plane, even those that it does not serve.
+    """
     return place.startswith("shop-") or place == "namespaces"
 
 
@@ -72,7 +82,10 @@ def _read_range(world: LabObjects, kind: SampleKind, start: str, end: str) -> li
 
 
 def _rebuild(kind: SampleKind, stored: Document) -> Document:
-    """Samples never change, so their keys say what they hold. The renewed leases are JSON."""
+    """Rebuild the object for a key in etcd.
+
+    Samples never change, so the key determines their content. The leases that are renewed are stored as JSON.
+    """
     key, value = (base64.b64decode(stored.get(part, "")) for part in ("key", "value"))
     *_, namespace, name = key.decode("utf-8", "replace").split("/")
     if key.startswith(PREFIX.encode()):

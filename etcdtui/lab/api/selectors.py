@@ -9,7 +9,10 @@ from etcdtui.lab.metadata import Document
 
 
 def selected(item: Document, query: dict[str, str]) -> bool:
-    """Whether an object matches labelSelector and fieldSelector (equality, sets, presence)."""
+    """Return whether an object matches the query's labelSelector and fieldSelector.
+
+    Equality, set and presence terms are supported.
+    """
     labels: dict[str, str] = item["metadata"].get("labels", {})
     for term in re.split(r",(?![^(]*\))", query.get("labelSelector", "")):
         if term.strip() and not _label_fits(labels, term.strip()):

@@ -42,11 +42,11 @@ from etcdtui.lab.releases import LabRelease
 PATIENCE = 3.0
 # Seconds without traffic after which an exec ends, as in the kubelet. Load balancers have shorter limits.
 IDLE = 4 * 3600.0
-_BODY = 3 * 1024 * 1024  # maximum request size in bytes, as in the real server
+_BODY = 3 * 1024 * 1024  # the same as in the real server
 
 
 class ApiServer:
-    """Serves the lab's objects on one port; can be stopped and started again."""
+    """Serves the lab's objects on one port. It can be stopped and started again."""
 
     def __init__(self, world: LabObjects, port: int, token: str, certificate: Path, key: Path) -> None:
         self.world = world
@@ -61,7 +61,7 @@ class ApiServer:
         self._lock = threading.Lock()
 
     def account(self, authorization: str) -> Account:
-        """Account of a request. Raises ApiRefusal for an unknown token."""
+        """Return the account for a request's Authorization header. Raises ApiRefusal for an unknown token."""
         scheme, _, token = authorization.partition(" ")
         if scheme == "Bearer" and token == self.token:
             return Account("admin", denied=frozenset(self.world.pods.denied))
@@ -75,7 +75,7 @@ class ApiServer:
         return self._server is not None
 
     def start(self) -> None:
-        """Start listening, if it is stopped."""
+        """Start listening, unless the server is already running."""
         with self._lock:
             if self._server is None:
                 self.watches.begin()
@@ -83,13 +83,13 @@ class ApiServer:
                 threading.Thread(target=self._server.serve_forever, args=(0.1,), daemon=True).start()
 
     def begin_anew(self) -> None:
-        """Discard the watch cache like a restarted kube-apiserver; all watches end."""
+        """Discard the watch cache, as a restart of kube-apiserver does. This ends all watches."""
         with self._lock:
             if self._server is not None:
                 self.watches.begin()
 
     def cut(self) -> None:
-        """Close all connections; the port stays open."""
+        """Close all connections but keep the port open."""
         server = self._server
         if server is not None:
             server.hang_up()
@@ -130,7 +130,7 @@ class _Server(http.server.ThreadingHTTPServer):
             self._open.discard(wrapped)
 
     def handle_error(self, request: Any, client_address: Any) -> None:
-        """Disconnected clients are not an error."""
+        """Ignore the error, because it is normal for clients to disconnect."""
 
     def hang_up(self) -> None:
         for connection in list(self._open):
@@ -203,7 +203,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             self._objects(path, query)
 
     def _find_revision_object(self, path: str) -> Document | None:
-        """A ConfigMap that the etcd operator made for a revision."""
+        """Return the ConfigMap at this path if the etcd operator created it for a revision."""
         wanted = configmaps.asked(path)
         if wanted is None or wanted.namespace != "openshift-etcd" or not wanted.name:
             return None
@@ -222,7 +222,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             self._json(HTTPStatus.OK, known.one(wanted) if wanted.name else known.listed(query, fits))
 
     def _exec(self, path: str, query: dict[str, str], body: Any) -> None:
-        """Run a command in a pod, with the connection switched to its streams."""
+        """Run a command in a pod, and switch the connection over to its streams."""
         owner = self.server.owner
         era = owner.world.plan.era
         words = parse_qs(urlsplit(self.path).query, keep_blank_values=True).get("command", [])
@@ -284,7 +284,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             raise not_allowed()
 
     def _pod(self, world: LabObjects, path: str, name: str, body: Any, *, dry: bool) -> bool:
-        """Create or delete a client's pod; returns False for other requests."""
+        """Create or delete a client's pod. Return False if the request is for something else."""
         namespace = path.split("/")[4]
         if self.command == "POST" and not name and namespace in admission.NAMESPACES:
             made = admission.create(world, namespace, body, dry=dry)
@@ -298,6 +298,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         return False
 
     def _world(self) -> LabObjects:
+        """Wait for etcd to have quorum and return the lab's objects. Raises ApiRefusal on timeout."""
         world = self.server.owner.world
         if not world.monitor.wait_for_quorum(PATIENCE):
             text = "etcdserver: request timed out"
@@ -305,7 +306,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         return world
 
     def _stream(self, events: Iterator[Document | None]) -> None:
-        """A watch: each event is one line in a separate chunk."""
+        """Send the events of a watch, each as one line in its own chunk."""
         self.send_response(HTTPStatus.OK)
         self.send_header("Content-Type", "application/json")
         self.send_header("Transfer-Encoding", "chunked")
@@ -336,11 +337,14 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def log_message(self, format: str, *args: Any) -> None:
-        """What was asked is in the audit log."""
+        """Log nothing, because requests are recorded in the audit log."""
 
 
 def _gone(connection: socket.socket) -> bool:
-    """Whether the client of a watch has disconnected: it sends nothing else."""
+    """Return whether the client of a watch has disconnected.
+
+    Such a client sends nothing more, so a readable socket means that it has closed the connection.
+    """
     poll = select.poll()
     poll.register(connection, select.POLLIN)
     return bool(poll.poll(0))
@@ -353,7 +357,7 @@ def _forbidden(resource: Resource) -> ApiRefusal:
 
 
 def _route(path: str, era: LabRelease) -> tuple[Resource, str, str]:
-    """Collection, object name and subresource of a path. Raises ApiRefusal."""
+    """Return the resource, object name and subresource that a path refers to. Raises ApiRefusal."""
     parent, _, last = path.rpartition("/")
     above, _, name = parent.rpartition("/")
     for collection, found in ((path, ("", "")), (parent, (last, "")), (above, (name, last))):

@@ -22,7 +22,7 @@ from etcdtui.lab.metadata import Document
 from etcdtui.lab.object_store import ApiRefusal, retry_later
 from etcdtui.lab.paths import Node
 
-KEPT = 2000  # maximum number of events; clients that need older ones must list again
+KEPT = 2000  # clients that need older events must list again
 _SILENCE = 0.5  # seconds between checks of the queried member
 _AGAIN = 0.2  # seconds before another member is tried
 
@@ -37,19 +37,19 @@ class Event:
 
 
 class WatchCache:
-    """Thread-safe. ``over``: the cache is closed, so clients have to start again."""
+    """A thread-safe cache of objects and recent events. Once it is closed, clients have to start over."""
 
     def __init__(self, objects: Mapping[bytes, Document], revision: int, kept: int = KEPT) -> None:
         self._objects = dict(objects)
         self._events: deque[Event] = deque()
         self._kept = kept
-        self._since = revision  # later changes are known
+        self._since = revision  # every change after this revision is cached
         self._changed = threading.Condition()
-        self.revision = revision  # of the list or of the last event
+        self.revision = revision  # revision of the list or of the last event
         self.over = False
 
     def apply(self, changes: Iterable[Change]) -> None:
-        """Add changes from etcd; whole revisions in order."""
+        """Add changes from etcd. They must arrive in order, and in whole revisions."""
         with self._changed:
             for change in filter(lambda one: configmaps.known(one.key), changes):
                 self._events.append(self._event(change))
@@ -64,25 +64,27 @@ class WatchCache:
             found = configmaps.made(change.key, change.value, change.revision)
             self._objects[change.key] = found
             return Event("MODIFIED" if before else "ADDED", found, change.revision)
-        # A deletion has the last object with the revision of the deletion.
+        # A deletion event carries the object's last state and the revision of the deletion.
         gone = before or configmaps.made(change.key, b"", change.revision)
         meta = {**gone["metadata"], "resourceVersion": str(change.revision)}
         return Event("DELETED", {**gone, "metadata": meta}, change.revision)
 
     def end(self) -> None:
-        """End all watches."""
+        """Close the cache, which ends all watches."""
         with self._changed:
             self.over = True
             self._changed.notify_all()
 
     def listed(self) -> tuple[list[Document], int]:
-        """All objects with their revision."""
+        """Return all objects and the revision of the cache."""
         with self._changed:
             return [self._objects[key] for key in sorted(self._objects)], self.revision
 
     def after(self, seen: int, patience: float) -> list[Event]:
-        """Events after revision ``seen``; waits at most ``patience`` seconds. Raises
-        ApiRefusal if they are no longer available."""
+        """Return the events after a revision, waiting at most ``timeout`` seconds for one.
+
+        Raises ApiRefusal if those events are no longer cached.
+        """
         deadline = time.monotonic() + patience
         with self._changed:
             while True:
@@ -97,7 +99,7 @@ class WatchCache:
 
 
 class Follower:
-    """Keeps a cache up to date with one etcd watch; starts again if changes were missed."""
+    """Keeps a cache up to date with one etcd watch, and starts over if changes were missed."""
 
     def __init__(self, monitor: Monitor, nodes: Callable[[], Sequence[Node]]) -> None:
         self._monitor, self._nodes = monitor, nodes
@@ -116,7 +118,7 @@ class Follower:
             self._changed.notify_all()
 
     def cache(self, patience: float) -> WatchCache:
-        """The present cache. Raises ApiRefusal until etcd has been listed."""
+        """Return the current cache. Raises ApiRefusal if etcd has not been listed within ``timeout``."""
         with self._changed:
             self._changed.wait_for(lambda: self._cache is not None or self._stopping.is_set(), patience)
             if self._cache is None or self._stopping.is_set():
@@ -134,7 +136,7 @@ class Follower:
             self._stopping.wait(_AGAIN)
 
     def _follow(self, node: Node) -> None:
-        """Follow etcd until the watch ends or its member is unhealthy. Raises OSError."""
+        """Watch etcd on this node until the watch ends or the member becomes unhealthy. Raises OSError."""
         cache = self._cache or self._listed(node)
         span = (configmaps.PREFIX, configmaps.RANGE_END)
         for told in etcdwatch.watch(node, *span, cache.revision + 1, _SILENCE):

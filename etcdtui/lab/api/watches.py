@@ -15,17 +15,17 @@ from etcdtui.lab.api.watch_cache import Follower, WatchCache
 from etcdtui.lab.metadata import Document
 from etcdtui.lab.object_store import ApiRefusal, bad_request, not_found, retry_later
 
-MOST = 100  # maximum number of watches
+MOST = 100
 FRESH_WITHIN = 3.0  # seconds that a list waits for a future revision
 _BEAT = 1.0  # seconds between checks whether the client is still connected
-_LASTS = 1800.0  # default duration in seconds
+_LASTS = 1800.0
 _AGAIN = 0.1
 
 Fits = Callable[["Document"], bool]
 
 
 class Watches:
-    """Watches of an API server, with a cache while it is running."""
+    """Serves the lists and watches of an API server, and keeps a cache while that server is running."""
 
     def __init__(self, world: LabObjects) -> None:
         self._world = world
@@ -33,7 +33,7 @@ class Watches:
         self._follower: Follower | None = None
 
     def begin(self) -> None:
-        """List and follow etcd. Existing watches end."""
+        """Start listing and watching etcd. This ends any existing watches."""
         self.end()
         self._follower = Follower(self._world.monitor, lambda: self._world.plan.nodes)
 
@@ -44,7 +44,7 @@ class Watches:
             follower.close()
 
     def cache(self) -> WatchCache:
-        """The present cache. Raises ApiRefusal."""
+        """Return the current cache. Raises ApiRefusal."""
         follower = self._follower
         if follower is None:
             raise retry_later("apiserver is shutting down")
@@ -52,7 +52,7 @@ class Watches:
 
     @contextlib.contextmanager
     def slot(self) -> Iterator[None]:
-        """Reserve a place for one more watch. Raises ApiRefusal."""
+        """Reserve capacity for one more watch. Raises ApiRefusal if there is none."""
         if not self._slots.acquire(blocking=False):
             raise retry_later("Too many requests, please try again later.")
         try:
@@ -61,17 +61,19 @@ class Watches:
             self._slots.release()
 
     def one(self, wanted: Asked) -> Document:
-        """The current object from etcd. Raises ApiRefusal."""
+        """Return the current object from etcd. Raises ApiRefusal."""
         found, _ = self._held()
         for item in filter(wanted.fits, found):
             return {"kind": KIND, "apiVersion": VERSION, **item}
         raise not_found("configmaps", wanted.name)
 
     def listed(self, query: dict[str, str], fits: Fits) -> Document:
-        """A list at least as recent as ``resourceVersion``, by default the
-        current one from etcd. Raises ApiRefusal."""
+        """Return a list that is at least as recent as the query's ``resourceVersion``.
+
+        Without a resourceVersion, return the current list from etcd. Raises ApiRefusal.
+        """
         if query.get("resourceVersionMatch") == "Exact":
-            raise bad_request("resourceVersionMatch: Forbidden: this lab knows no list of an exact revision")
+            raise bad_request("resourceVersionMatch: Forbidden: this lab cannot list at an exact revision")
         wanted = _number(query, "resourceVersion")
         found, revision = ([], -1) if wanted is None else self.cache().listed()
         if revision < (wanted or 0):
@@ -111,11 +113,10 @@ class Watches:
 
 
 def begun(cache: WatchCache, query: dict[str, str], fits: Fits) -> Iterator[Document | None]:
-    """Events of a watch in order, until its timeout or the end of the
-    cache; None at intervals without events.
+    """Return the events of a watch in order, until it times out or the cache is closed.
 
-    Raises ApiRefusal immediately for an invalid query. Other errors are
-    sent as events, as in the real server.
+    The iterator also yields None at regular intervals, even without events. An invalid query raises
+    ApiRefusal immediately. Other errors are sent as events, as in the real server.
     """
     if "sendInitialEvents" in query:
         why = "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled"
@@ -145,7 +146,7 @@ def _event(kind: str, item: Document) -> Document:
 
 
 def watching(query: dict[str, str]) -> bool:
-    """Whether a query requests a watch instead of a list."""
+    """Return whether a query requests a watch instead of a list."""
     return query.get("watch", "0").lower() not in ("0", "false")
 
 
@@ -154,5 +155,5 @@ def _number(query: dict[str, str], name: str) -> int | None:
     if not told:
         return None
     if not (told.isascii() and told.isdigit()):
-        raise bad_request(f"{name}: Invalid value: {told!r}: it is no number")
+        raise bad_request(f"{name}: Invalid value: {told!r}: must be a number")
     return int(told)

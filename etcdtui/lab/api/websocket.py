@@ -13,21 +13,21 @@ from wsproto.utilities import generate_accept_token
 
 from etcdtui.lab.object_store import bad_request
 
-LONGEST = 64 * 1024 * 1024  # most bytes of one message
+LONGEST = 64 * 1024 * 1024
 _BLOCK = 64 * 1024
-_READS = 16  # in one turn: a client that sends without pause has to wait for its command, too
+_READS = 16  # a client that sends nonstop must not starve its own command
 _HUNG_UP = getattr(select, "POLLRDHUP", 0)  # the client has closed its side; only available in Linux
 
 
 def wanted(headers: Message) -> bool:
-    """Whether the client requests a WebSocket."""
+    """Return whether the client requests a WebSocket."""
     return headers.get("Upgrade", "").lower() == "websocket"
 
 
 def answer(headers: Message, known: tuple[str, ...]) -> tuple[str, dict[str, str]]:
-    """The client's first subprotocol that is ``known``, and the headers of the response.
+    """Return the first of the client's subprotocols that is supported, and the response headers.
 
-    Raises ApiRefusal.
+    Raises ApiRefusal if none is supported.
     """
     asked = [word.strip() for word in headers.get("Sec-WebSocket-Protocol", "").split(",")]
     chosen = next((word for word in asked if word in known), None)
@@ -43,7 +43,7 @@ def answer(headers: Message, known: tuple[str, ...]) -> tuple[str, dict[str, str
 
 
 class Messages:
-    """A connection, for one thread. ``ended``: the client has disconnected."""
+    """The server's end of a WebSocket connection. Only one thread may use it."""
 
     def __init__(self, connection: ssl.SSLSocket) -> None:
         connection.setblocking(False)
@@ -58,15 +58,15 @@ class Messages:
 
     @property
     def full(self) -> bool:
-        """Whether sent data still waits for the client, so that no more should be sent."""
+        """Whether data is still queued for the client, in which case no more should be sent."""
         return bool(self._out)
 
     def events(self, *, reading: bool) -> int:
-        """Events to poll for. ``reading`` False stops reading from the client."""
+        """Return the events to poll for. With ``reading`` False, the client's input is not polled."""
         return (select.POLLIN if reading else _HUNG_UP) | (select.POLLOUT if self._out else 0)
 
     def received(self) -> list[bytes]:
-        """Received messages, without waiting."""
+        """Return the messages that have arrived, without waiting."""
         found = []
         try:
             for _ in range(_READS):
@@ -110,9 +110,9 @@ class Messages:
             self._out.clear()
 
     def close(self, patience: float) -> None:
-        """Close the connection after all queued data; waits until the client has closed it, too.
+        """Send all queued data, close the connection, and wait until the client has closed it too.
 
-        Further input is read, because otherwise the kernel would discard the last output.
+        Further input is still read, because otherwise the kernel would discard the last output.
         """
         self._put(self._frames.close(CloseReason.NORMAL_CLOSURE))
         with contextlib.suppress(OSError):

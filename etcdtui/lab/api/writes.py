@@ -1,4 +1,4 @@
-"""Writes to the lab's API with the rules of the real one: versions, conflicts, finalizers, dry runs."""
+"""Writes to the lab's API, with the real server's rules for versions, conflicts, finalizers and dry runs."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _METADATA = ("labels", "annotations", "finalizers", "ownerReferences")
 
 
 def find(world: LabObjects, resource: Resource, name: str) -> Document:
-    """One object as returned to clients. Raises ApiRefusal."""
+    """Return one object as clients see it. Raises ApiRefusal."""
     for item in resource.made(world):
         if item["metadata"]["name"] == name:
             return item
@@ -38,7 +38,7 @@ def find(world: LabObjects, resource: Resource, name: str) -> Document:
 
 
 def create(world: LabObjects, resource: Resource, body: Any, *, dry: bool) -> Document:
-    """POST. Raises ApiRefusal."""
+    """Handle a POST. Raises ApiRefusal."""
     _allow(resource, "create")
     document = _object(resource, body)
     meta = document["metadata"]
@@ -65,8 +65,10 @@ def create(world: LabObjects, resource: Resource, body: Any, *, dry: bool) -> Do
 def change(
     world: LabObjects, resource: Resource, name: str, part: str, body: Any, media: str | None, *, dry: bool
 ) -> Document:
-    """PATCH with a ``media`` type, or PUT with None, of an object or its
-    subresource ``part``. Raises ApiRefusal."""
+    """Handle a PATCH or PUT of an object or its subresource. Raises ApiRefusal.
+
+    ``patch_type`` is the media type of a PATCH, or None for a PUT.
+    """
     if not part:
         _allow(resource, "change")
     elif part not in resource.parts:
@@ -95,7 +97,7 @@ def change(
 
 
 def _written(resource: Resource, before: Document, after: Document, part: str, known: Document) -> Document:
-    """``known`` with its writable parts replaced."""
+    """Return ``stored`` with its writable parts replaced by those of ``after``."""
     meta, name = after["metadata"], known["metadata"]["name"]
     if known["metadata"]["resourceVersion"] != before["metadata"]["resourceVersion"]:
         raise conflict(resource.name, name, _MODIFIED)
@@ -119,10 +121,10 @@ def _check_identity(resource: Resource, before: Document, after: Document) -> No
 
 
 def delete(world: LabObjects, resource: Resource, name: str, body: Any, *, dry: bool) -> Document:
-    """DELETE; returns the object while finalizers keep it. Raises ApiRefusal."""
+    """Handle a DELETE. Return the object itself if finalizers keep it in place. Raises ApiRefusal."""
     _allow(resource, "delete")
     found = find(world, resource, name)
-    preconditions = (body or {}).get("preconditions") or {} if isinstance(body, dict) else {}
+    preconditions = (body.get("preconditions") or {}) if isinstance(body, dict) else {}
     for key, value in preconditions.items():
         if found["metadata"].get(key) != value:
             have = found["metadata"].get(key)
@@ -172,7 +174,7 @@ def _patched(resource: Resource, before: Document, body: Any, media: str) -> Doc
 
 
 def merge(document: Any, patch: Any) -> Any:
-    """``document`` with a merge patch (RFC 7386): null removes."""
+    """Return ``document`` with a merge patch (RFC 7386) applied. A null value removes its key."""
     if not isinstance(patch, dict):
         return patch
     result = dict(document) if isinstance(document, dict) else {}

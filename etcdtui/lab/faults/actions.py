@@ -1,4 +1,4 @@
-"""All actions of a lab, and their execution."""
+"""Loads all lab actions and runs them."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ __all__ = ["ACTIONS", "check", "perform"]
 
 
 def perform(lab: Supervisor, name: str, node: str | None) -> str:
-    """Run an action; returns a message for the user. Raises NotAllowed for an unknown name."""
+    """Run an action and return a message for the user. Raises NotAllowed for an unknown name."""
     action = check(name, node)
     said = _run(lab, action, node)
     if not action.looks:
@@ -56,14 +56,14 @@ def _run(lab: Supervisor, action: Action, node: str | None) -> str:
 
 
 def check(name: str, node: str | None) -> Action:
-    """The action ``name``. Raises NotAllowed if it is unknown or lacks its node."""
+    """Return the action with that name. Raises NotAllowed if it is unknown or its argument is wrong."""
     action = ACTIONS.get(name)
     if action is None:
-        raise NotAllowed(f"A lab does not know {name!r}.", f"It knows: {', '.join(sorted(ACTIONS))}.")
+        raise NotAllowed(f"There is no lab action {name!r}.", f"Actions: {', '.join(sorted(ACTIONS))}.")
     if action.on is On.NAMESPACE and not node:
-        raise NotAllowed(f"{name} wants a namespace.", f"For example: {name} default.")
+        raise NotAllowed(f"{name} needs a namespace.", f"For example: {name} default")
     if action.on is not On.LAB and not node:
-        raise NotAllowed(f"{name} wants a node.", f"For example: {name} masternode1.")
+        raise NotAllowed(f"{name} needs a node.", f"For example: {name} masternode1")
     if node and action.on is On.LAB:
-        raise NotAllowed(f"{name} is for the whole lab, not for {node}.")
+        raise NotAllowed(f"{name} applies to the whole lab, not to {node}.")
     return action

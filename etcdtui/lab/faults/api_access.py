@@ -1,4 +1,4 @@
-"""Restrictions of the API: permissions, pod security, interrupted connections."""
+"""Faults that restrict access to the API: permissions, pod security and dropped connections."""
 
 from __future__ import annotations
 
@@ -10,59 +10,59 @@ from etcdtui.lab.supervisor import Supervisor
 
 @action("restrict-pods", On.LAB)
 def restrict_pods(lab: Supervisor) -> str:
-    """Let the namespace default refuse privileged pods."""
+    """Make the default namespace reject privileged pods."""
     lab.api.world.pods.security["default"] = "restricted"
-    return "default enforces the pod security level restricted."
+    return "The default namespace now enforces the restricted pod security level."
 
 
 @action("restrict-all-pods", On.LAB)
 def restrict_all_pods(lab: Supervisor) -> str:
-    """Let every namespace refuse privileged pods."""
+    """Make every namespace reject privileged pods."""
     lab.api.world.pods.security.update(dict.fromkeys(NAMESPACES, "restricted"))
-    return "Every namespace enforces the pod security level restricted."
+    return "Every namespace now enforces the restricted pod security level."
 
 
 @action("deny-pods", On.LAB)
 def deny_pods(lab: Supervisor) -> str:
-    """Take the right to make pods from the kubeconfig's user."""
+    """Revoke the kubeconfig user's permission to create pods."""
     lab.api.world.pods.denied.add("create pods")
-    return "The user of the kubeconfig may not create pods."
+    return "The kubeconfig's user is no longer allowed to create pods."
 
 
 @action("deny-exec", On.LAB)
 def deny_exec(lab: Supervisor) -> str:
-    """Take the right to run commands in pods from the kubeconfig's user."""
+    """Revoke the kubeconfig user's permission to run commands in pods."""
     lab.api.world.pods.denied.update({"create pods/exec", "get pods/exec"})
-    return "The user of the kubeconfig may not run commands in pods."
+    return "The kubeconfig's user is no longer allowed to run commands in pods."
 
 
 @action("allow-pods", On.LAB)
 def allow_pods(lab: Supervisor) -> str:
-    """End restrict-pods, restrict-all-pods, deny-pods and deny-exec."""
+    """Undo restrict-pods, restrict-all-pods, deny-pods and deny-exec."""
     lab.api.world.pods.security.clear()
     lab.api.world.pods.denied.clear()
-    return "Pods may be made, and commands run in them."
+    return "Creating pods and running commands in them is allowed again."
 
 
 @action("cut-streams", On.LAB)
 def cut_streams(lab: Supervisor) -> str:
-    """End every connection to the API, as a load balancer does that restarts."""
+    """Drop every connection to the API, as a restarting load balancer does."""
     lab.api.cut()
-    return "Every connection to the API was cut."
+    return "All connections to the API were dropped."
 
 
 @action("kubelet-off", On.RUNNING)
 def kubelet_off(lab: Supervisor, host: Host) -> str:
-    """Let the kubelet of a node answer nobody; its containers run on."""
+    """Make a node's kubelet stop responding; its containers keep running."""
     host.serving = False
     host.mark()
     lab.api.cut()  # interrupts connections through it; clients reconnect
-    return f"The kubelet of {host.node.name} answers nobody."
+    return f"The kubelet on {host.node.name} has stopped responding."
 
 
 @action("kubelet-on", On.RUNNING)
 def kubelet_on(lab: Supervisor, host: Host) -> str:
-    """End kubelet-off."""
+    """Undo kubelet-off."""
     host.serving = True
     host.mark()
-    return f"The kubelet of {host.node.name} answers again."
+    return f"The kubelet on {host.node.name} is responding again."

@@ -1,4 +1,4 @@
-"""Size of etcd's database: free pages, and a reached quota."""
+"""Faults that concern the size of etcd's database: fragmentation and an exhausted quota."""
 
 from __future__ import annotations
 
@@ -13,26 +13,26 @@ from etcdtui.lab.members import encode
 from etcdtui.lab.supervisor import Supervisor
 
 MIB = 1 << 20
-CHURN = 48  # MiB written to the same few keys
+CHURN = 48  # written to the same few keys
 KEYS = 4
 _KEY = "/kubernetes.io/events/shop-production/restarted-{:02d}"
-_FILLS = 30.0  # seconds in which no write succeeds
-_BACK = 45.0  # seconds for a member to return with another quota
+_FILLS = 30.0  # seconds without a successful write before filling gives up
+_BACK = 45.0  # seconds for a member to come back with a new quota
 
 
 @action("fragment", On.LAB)
 def fragment(lab: Supervisor) -> str:
-    """Leave free pages in the database: much is written over a few keys, then compacted."""
+    """Fragment the database by overwriting a few keys many times and then compacting."""
     for turn in range(CHURN):
         _write(lab, turn)
     revision = _write(lab, 0)
     lab.post("/v3/kv/compaction", {"revision": revision, "physical": True})
-    return f"About {CHURN} MiB of the database are free pages."
+    return f"The database now has about {CHURN} MiB of free pages."
 
 
 @action("fill-database", On.LAB)
 def fill_database(lab: Supervisor) -> str:
-    """Let the database reach its quota: nothing can be written any more."""
+    """Fill the database up to its quota, so that all writes fail."""
     size = max(_size(lab, name) for name in _names(lab))
     _with_quota(lab, str(size + CHURN * MIB))
     turn, end = 0, time.monotonic() + _FILLS
@@ -44,25 +44,25 @@ def fill_database(lab: Supervisor) -> str:
             if "database space exceeded" in str(exc):
                 return "The database has reached its quota."
             time.sleep(0.2)  # during an election
-    raise NotAllowed("The database has not reached its quota.")
+    raise NotAllowed("Could not fill the database up to its quota.")
 
 
 @action("tight-quota", On.LAB)
 def tight_quota(lab: Supervisor) -> str:
-    """Halve the room that the keys need: the next write raises the alarm, and only deletions end it."""
+    """Set the quota to half the database size: the next write raises NOSPACE until keys are deleted."""
     _with_quota(lab, str(min(_size(lab, name) for name in _names(lab)) // 2))
     return "The database is over its quota."
 
 
 @action("roomy-quota", On.LAB)
 def roomy_quota(lab: Supervisor) -> str:
-    """Give the database its usual quota again; an alarm that was raised stays."""
+    """Restore the default quota; an alarm that was already raised stays."""
     _with_quota(lab, "")
-    return "The quota is as usual."
+    return "The quota is back to its default."
 
 
 def _with_quota(lab: Supervisor, quota: str) -> None:
-    """Restart the members with this quota, one after another."""
+    """Restart the members one at a time with this quota. An empty string means the default quota."""
     for host in [lab.fleet.running(name) for name in _names(lab)]:
         mark = host.node.at(places.QUOTA)
         if quota:
@@ -89,7 +89,7 @@ def _size(lab: Supervisor, name: str) -> int:
 
 
 def _write(lab: Supervisor, turn: int) -> str:
-    """Write one MiB to one of a few keys; returns the revision. Raises OSError."""
+    """Write one MiB to one of a few keys, and return the revision. Raises OSError."""
     key = _KEY.format(turn % KEYS).encode()
     body = {"key": encode(key), "value": encode(os.urandom(MIB))}
     return str(lab.post("/v3/kv/put", body)["header"]["revision"])

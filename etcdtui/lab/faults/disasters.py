@@ -1,4 +1,4 @@
-"""Severe faults and their repairs: powered off and destroyed hosts, damaged data, wrong clocks."""
+"""Severe faults and their repairs: powered-off or destroyed hosts, damaged data, and wrong clocks."""
 
 from __future__ import annotations
 
@@ -21,13 +21,15 @@ from etcdtui.lab.supervisor import Supervisor
 
 _PAGE = 4096
 _DAMAGE = b"\xde\xad\xbe\xef"
-_CONNECTED = 20.0  # seconds; etcd adds no member until the existing ones have been connected for some seconds
-_CLOCK = 90  # seconds added by clock-off
-# Pods that cluster-restore.sh starts again, and the variant of late 4.x
-# releases, which uses a list it never fills.
+# Seconds. etcd adds no member until the existing ones have been connected for a few seconds.
+_CONNECTED = 20.0
+_CLOCK = 90  # added by clock-off
+# The loop in which cluster-restore.sh restarts the other static pods, and its variant in late 4.x
+# releases, which iterates over a list that is never filled.
 ALL_PODS, NO_PODS = "for pod in ${OTHER_PODS}; do", 'for pod in "${STATIC_POD_LIST[@]}"; do'
-# Makes the script fail after the start of the restored etcd: it finds no other pod in the backup, as with a
-# tar that does not match patterns by default. The variant that restores only etcd just fails.
+# Edits that make the script fail after it has started the restored etcd. It then finds no other pod in the
+# backup, as happens with a tar that does not match patterns by default. The variant of the script that
+# restores only etcd simply exits with an error.
 PATTERNS = {
     """grep "^static-pod-resources/[^/]*/${pod}\\$" """: """grep "[*]${pod}\\$" """,
     'told "SNAPSHOT RESTORE COMPLETED"': 'exit 1; told "SNAPSHOT RESTORE COMPLETED"',
@@ -36,89 +38,89 @@ PATTERNS = {
 
 @action("power-off", On.RUNNING)
 def power_off(lab: Supervisor, host: Host) -> str:
-    """Cut the power of a node: no SSH, no etcd, no answer to anything."""
+    """Power off a node, so that neither SSH nor etcd nor anything else responds."""
     lab.fleet.power_off(host.node.name)
-    return f"{host.node.name} is off."
+    return f"{host.node.name} is powered off."
 
 
 @action("power-on", On.HOST)
 def power_on(lab: Supervisor, host: Host) -> str:
-    """Switch a node on again."""
+    """Power a node back on."""
     lab.fleet.power_on(host.node.name)
-    return f"{host.node.name} is on."
+    return f"{host.node.name} is powered on."
 
 
 @action("quorum-loss", On.LAB)
 def quorum_loss(lab: Supervisor) -> str:
-    """Cut the power of so many nodes, the last ones, that no quorum is left."""
+    """Power off the last nodes, just enough of them to lose quorum."""
     hosts = [host for host in lab.fleet.hosts if host.power is Power.ON]
     spared = len(lab.operator.plan().nodes) // 2
     for host in hosts[spared:]:
         lab.fleet.power_off(host.node.name)
-    return f"Off: {', '.join(host.node.name for host in hosts[spared:]) or 'nobody'}."
+    return f"Powered off: {', '.join(host.node.name for host in hosts[spared:]) or 'none'}."
 
 
 @action("quorum-back", On.LAB)
 def quorum_back(lab: Supervisor) -> str:
-    """Switch on every node that is off."""
+    """Power on every node that is off."""
     hosts = [host for host in lab.fleet.hosts if host.power is Power.OFF]
     for host in hosts:
         lab.fleet.power_on(host.node.name)
-    return f"On: {', '.join(host.node.name for host in hosts) or 'nobody'}."
+    return f"Powered on: {', '.join(host.node.name for host in hosts) or 'none'}."
 
 
 @action("destroy-node", On.HOST)
 def destroy_node(lab: Supervisor, host: Host) -> str:
-    """Destroy a node: it loses its power for ever, and its disk."""
+    """Destroy a node for good, along with its disk."""
     lab.fleet.destroy(host.node.name)
-    return f"{host.node.name} is destroyed."
+    return f"{host.node.name} was destroyed."
 
 
 @action("build-node", On.NAME)
 def build_node(lab: Supervisor, name: str) -> str:
-    """Build a node with an empty disk, of a new name or, after delete-node, an old one; its CSRs follow."""
+    """Build a node with an empty disk, which then sends CSRs; to reuse a name, run delete-node first."""
     host = lab.machines.build(name)
-    return f"{name} is built, with SSH on port {host.node.ssh}."
+    return f"{name} was built, with SSH on port {host.node.ssh}."
 
 
 @action("reuse-address", On.HOST)
 def reuse_address(lab: Supervisor, host: Host) -> str:
-    """Let the next new node get the address (the ports) of a destroyed one, whatever it is called."""
+    """Give the next new node the address (the ports) of a destroyed one, whatever its name."""
     lab.machines.address_of(host.node.name)
-    return f"The next new node gets the address of {host.node.name}."
+    return f"The next new node will get the address of {host.node.name}."
 
 
 @action("new-address", On.LAB)
 def new_address(lab: Supervisor) -> str:
-    """Let the next new node get an address of its own, even if it has a former node's name."""
+    """Give the next new node its own address, even if it has the name of a former node."""
     lab.machines.address_of("")
-    return "The next new node gets a new address."
+    return "The next new node will get a new address."
 
 
 @action("machine-api-off", On.LAB)
 def machine_api_off(lab: Supervisor) -> str:
-    """Let there be no machines: hosts are built by people (build-node)."""
+    """Remove all Machine objects, so that hosts must be built by hand (build-node)."""
     lab.machines.abolish()
-    return "There are no machines any more."
+    return "All Machine objects were removed."
 
 
 @action("machine-api-on", On.LAB)
 def machine_api_on(lab: Supervisor) -> str:
-    """End machine-api-off."""
+    """Undo machine-api-off."""
     lab.machines.begin()
-    return "Every node has its machine."
+    return "Every node has a Machine object again."
 
 
 @action("bare-metal", On.LAB)
 def bare_metal(lab: Supervisor) -> str:
-    """Let the machines be bare metal ones: a new machine gets no host, for no other is registered."""
+    """Switch to bare-metal machines: a new machine gets no host, because no spare is registered."""
     lab.machines.become_bare_metal()
-    return "The machines are bare metal ones."
+    return "The machines are now bare-metal machines."
 
 
 @action("machine-set-on", On.LAB)
 def machine_set_on(lab: Supervisor) -> str:
-    """Let a control plane machine set be active: a deleted machine is replaced without being asked."""
+    """Activate a control plane machine set, which replaces deleted machines automatically."""
     with contextlib.suppress(ApiRefusal):
         machineset.make(lab.store, machines.NAMESPACE, len(lab.plan.nodes))
     return "A control plane machine set is active."
@@ -126,7 +128,7 @@ def machine_set_on(lab: Supervisor) -> str:
 
 @action("machine-set-off", On.LAB)
 def machine_set_off(lab: Supervisor) -> str:
-    """End machine-set-on."""
+    """Undo machine-set-on."""
     with contextlib.suppress(ApiRefusal):
         lab.store.delete(MACHINE_SETS, machineset.NAME)
     return "There is no control plane machine set."
@@ -134,7 +136,7 @@ def machine_set_off(lab: Supervisor) -> str:
 
 @action("approve-csrs", On.LAB)
 def approve_csrs(lab: Supervisor) -> str:
-    """Approve every pending certificate signing request, as somebody else might."""
+    """Approve every pending certificate signing request, as another administrator might."""
     approved = [name for name in lab.store.names(CSRS) if csrs.verdict(lab.store, name) == "Pending"]
     for name in approved:
         lab.store.change(CSRS, name, _approved)
@@ -143,22 +145,22 @@ def approve_csrs(lab: Supervisor) -> str:
 
 @action("expire-kubelet-cert", On.RUNNING)
 def expire_kubelet_cert(lab: Supervisor, host: Host) -> str:
-    """Let the kubelet of a node have no valid certificate any more: it asks for new ones."""
+    """Expire the certificates of a node's kubelet, so that it requests new ones."""
     host.registered = host.serving = False
     host.mark()
-    return f"The kubelet of {host.node.name} asks for new certificates."
+    return f"The kubelet on {host.node.name} is requesting new certificates."
 
 
 @action("stranger-csr", On.LAB)
 def stranger_csr(lab: Supervisor) -> str:
-    """Let somebody who is no node of this cluster ask for a certificate."""
+    """Submit a certificate signing request from a host that is not part of the cluster."""
     name = csrs.ask(lab.store, "intruder", csrs.CLIENT)
     return f"{name} is pending."
 
 
 @action("leftover-member", On.LAB)
 def leftover_member(lab: Supervisor) -> str:
-    """Add a member that nobody will ever start, as an addition that was broken off leaves it."""
+    """Add a member that never starts, like one left behind by an interrupted addition."""
     url = f"https://{places.LOOPBACK}:9"  # the discard service, which is not used here
     deadline = time.monotonic() + _CONNECTED
     while True:
@@ -166,37 +168,37 @@ def leftover_member(lab: Supervisor) -> str:
             lab.post("/v3/cluster/member/add", {"peerURLs": [url]})
         except OSError as exc:
             if time.monotonic() > deadline:
-                raise NotAllowed(f"No member can be added now: {exc}.") from exc
+                raise NotAllowed(f"Cannot add a member right now: {exc}.") from exc
             time.sleep(0.5)
         else:
-            return f"A member at {url} is in the list, and will not start."
+            return f"Added a member at {url}. It will never start."
 
 
 @action("delete-namespace", On.LAB)
 def delete_namespace(lab: Supervisor) -> str:
-    """Delete everything in the namespace shop-production, as by accident."""
+    """Delete everything in the namespace shop-production, as if by accident."""
     count = content.delete_namespace(lab.post)
-    return f"{count} keys of {content.VICTIM} are deleted."
+    return f"Deleted {count} keys of {content.VICTIM}."
 
 
 @action("damage-data", On.RUNNING)
 def damage_data(lab: Supervisor, host: Host) -> str:
-    """Damage the database of etcd on a node: etcd falls whenever it starts."""
+    """Corrupt etcd's database on a node, so that etcd crashes on every start."""
     database, kept = host.node.at(places.DATABASE), mark(host.node, "sound-db")
     if not database.is_file():
         raise NotAllowed(f"{host.node.name} has no etcd data to damage.")
     host.kubelet.hold(True)
-    if not is_damaged(host):  # a copy from before a replacement is another member's
+    if not is_damaged(host):  # a copy from before a replacement belongs to another member
         shutil.copy2(database, kept)
     with database.open("r+b") as file:
-        # Both meta pages, because one would be enough to open the database.
+        # Overwrite both meta pages, because one would be enough to open the database.
         file.write(_DAMAGE * (2 * _PAGE // len(_DAMAGE)))
     host.kubelet.hold(False)
-    return f"The data of etcd on {host.node.name} is damaged."
+    return f"The etcd data on {host.node.name} is damaged."
 
 
 def is_damaged(host: Host) -> bool:
-    """Whether its database is the one that damage-data left."""
+    """Return whether the host's database is the one that damage-data corrupted."""
     with contextlib.suppress(FileNotFoundError), host.node.at(places.DATABASE).open("rb") as file:
         return file.read(len(_DAMAGE)) == _DAMAGE
     return False
@@ -204,19 +206,19 @@ def is_damaged(host: Host) -> bool:
 
 @action("repair-data", On.RUNNING)
 def repair_data(lab: Supervisor, host: Host) -> str:
-    """End damage-data, if nobody has taken the data away since."""
+    """Undo damage-data, unless the data has been removed since."""
     database, kept = host.node.at(places.DATABASE), mark(host.node, "sound-db")
     if not kept.exists() or not database.exists():
-        raise NotAllowed(f"The data of {host.node.name} was not damaged, or is not there any more.")
+        raise NotAllowed(f"The etcd data on {host.node.name} was not damaged, or has been removed.")
     host.kubelet.hold(True)
     kept.replace(database)
     host.kubelet.hold(False)
-    return f"The data of etcd on {host.node.name} is as before."
+    return f"The etcd data on {host.node.name} is repaired."
 
 
 @action("wipe-data", On.RUNNING)
 def wipe_data(lab: Supervisor, host: Host) -> str:
-    """Empty the data directory of etcd on a node, whose member stays in the list."""
+    """Empty etcd's data directory on a node; the member stays in the member list."""
     data, kept = host.node.at(f"{places.DATA}/member"), mark(host.node, "wiped-member")
     if not data.is_dir():
         raise NotAllowed(f"{host.node.name} has no etcd data to wipe.")
@@ -224,80 +226,80 @@ def wipe_data(lab: Supervisor, host: Host) -> str:
     shutil.rmtree(kept, ignore_errors=True)
     data.rename(kept)
     host.kubelet.hold(False)
-    return f"The data of etcd on {host.node.name} is gone."
+    return f"The etcd data on {host.node.name} is gone."
 
 
 @action("unwipe-data", On.RUNNING)
 def unwipe_data(lab: Supervisor, host: Host) -> str:
-    """End wipe-data, if etcd has not begun anew since."""
+    """Undo wipe-data, unless etcd has started with new data since."""
     data, kept = host.node.at(f"{places.DATA}/member"), mark(host.node, "wiped-member")
     if not kept.is_dir():
-        raise NotAllowed(f"The data of {host.node.name} was not wiped.")
+        raise NotAllowed(f"The etcd data on {host.node.name} was not wiped.")
     host.kubelet.hold(True)
-    # Files that etcd created before it refused to start.
+    # Remove the files that etcd created before it refused to start.
     shutil.rmtree(data, ignore_errors=True)
     kept.rename(data)
     host.kubelet.hold(False)
-    return f"The data of etcd on {host.node.name} is back."
+    return f"The etcd data on {host.node.name} is back."
 
 
 @action("clock-off", On.RUNNING)
 def clock_off(lab: Supervisor, host: Host) -> str:
-    """Let the clock of a node be a minute and a half ahead, for whoever asks it with date."""
+    """Make the date command on a node report a time that is a minute and a half ahead."""
     tree.write_tool(lab.plan, host.node, "date", {"OFFSET": str(_CLOCK)})
     return f"The clock of {host.node.name} is {_CLOCK} s ahead."
 
 
 @action("clock-right", On.RUNNING)
 def clock_right(lab: Supervisor, host: Host) -> str:
-    """End clock-off."""
+    """Undo clock-off."""
     with contextlib.suppress(FileNotFoundError):
         host.node.at(f"{places.BIN}/date").unlink()
-    return f"The clock of {host.node.name} is right."
+    return f"The clock of {host.node.name} is correct again."
 
 
 @action("stop-chrony", On.RUNNING)
 def stop_chrony(lab: Supervisor, host: Host) -> str:
-    """End chrony on a node: nothing sets its clock."""
+    """Stop chrony on a node, so that nothing synchronizes its clock."""
     mark(host.node, "chrony-stopped").touch()
     return f"chrony on {host.node.name} is stopped."
 
 
 @action("start-chrony", On.RUNNING)
 def start_chrony(lab: Supervisor, host: Host) -> str:
-    """End stop-chrony."""
+    """Undo stop-chrony."""
     mark(host.node, "chrony-stopped").unlink(missing_ok=True)
-    return f"chrony on {host.node.name} runs."
+    return f"chrony on {host.node.name} is running."
 
 
 @action("forget-pods", On.RUNNING)
 def forget_pods(lab: Supervisor, host: Host) -> str:
-    """Let cluster-restore.sh of a node start etcd alone again, as a late one of 4.x does."""
+    """Make cluster-restore.sh on a node restart only etcd, as it does in late 4.x releases."""
     _restoring(host, ALL_PODS, NO_PODS)
-    return f"cluster-restore.sh of {host.node.name} starts etcd alone."
+    return f"cluster-restore.sh on {host.node.name} now restarts only etcd."
 
 
 @action("know-pods", On.RUNNING)
 def know_pods(lab: Supervisor, host: Host) -> str:
-    """End forget-pods."""
+    """Undo forget-pods."""
     _restoring(host, NO_PODS, ALL_PODS)
-    return f"cluster-restore.sh of {host.node.name} starts what it stopped."
+    return f"cluster-restore.sh on {host.node.name} now restarts every pod that it stopped."
 
 
 @action("fail-restore", On.RUNNING)
 def fail_restore(lab: Supervisor, host: Host) -> str:
-    """Let cluster-restore.sh of a node fail after it has started the restored etcd."""
+    """Make cluster-restore.sh on a node fail after it has started the restored etcd."""
     for before, after in PATTERNS.items():
         _restoring(host, before, after)
-    return f"cluster-restore.sh of {host.node.name} fails late."
+    return f"cluster-restore.sh on {host.node.name} will fail after starting etcd."
 
 
 @action("mend-restore", On.RUNNING)
 def mend_restore(lab: Supervisor, host: Host) -> str:
-    """End fail-restore."""
+    """Undo fail-restore."""
     for before, after in PATTERNS.items():
         _restoring(host, after, before)
-    return f"cluster-restore.sh of {host.node.name} comes to its end."
+    return f"cluster-restore.sh on {host.node.name} will run to completion."
 
 
 def _restoring(host: Host, before: str, after: str) -> None:

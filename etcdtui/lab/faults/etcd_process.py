@@ -1,4 +1,4 @@
-"""Faults of etcd's process and of its start: stopped, frozen, slow, hanging, without a manifest."""
+"""Faults of the etcd process and its startup: stopped, frozen, slow, hung, or missing its manifest."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from etcdtui.lab.action_registry import On, action
 from etcdtui.lab.hosts.fleet import Host
 from etcdtui.lab.supervisor import Supervisor
 
-TIME_WAIT = 60.0  # seconds for which Linux keeps the ports of closed connections
-HANGS = 600.0  # seconds for which a start seems to have hung; the real kubelet allows 190
-BEGINS = 30.0  # seconds for the start script to come to etcd
+TIME_WAIT = 60.0  # how long Linux keeps the ports of closed connections
+HANGS = 600.0  # how long a start appears to have hung; the real kubelet allows 190
+BEGINS = 30.0  # seconds for the start script to get as far as running etcd
 
 
 @action("stop", On.RUNNING)
@@ -29,7 +29,7 @@ def stop(lab: Supervisor, host: Host) -> str:
 
 @action("start", On.RUNNING)
 def start(lab: Supervisor, host: Host) -> str:
-    """Start etcd on a node again; ends stop, freeze, slow and hang-start."""
+    """Start etcd on a node again; undoes stop, freeze, slow and hang-start."""
     host.slowness.end()
     host.kubelet.database_lock.release()
     _signal(host, signal.SIGCONT)
@@ -39,7 +39,7 @@ def start(lab: Supervisor, host: Host) -> str:
 
 @action("freeze", On.RUNNING)
 def freeze(lab: Supervisor, host: Host) -> str:
-    """Stop etcd in its tracks: its port accepts, nobody answers."""
+    """Freeze etcd on a node: its port accepts connections, but nothing responds."""
     host.slowness.end()
     _signal(host, signal.SIGSTOP)
     return f"etcd on {host.node.name} is frozen."
@@ -47,15 +47,15 @@ def freeze(lab: Supervisor, host: Host) -> str:
 
 @action("thaw", On.RUNNING)
 def thaw(lab: Supervisor, host: Host) -> str:
-    """Let a frozen or slow etcd run on."""
+    """Resume a frozen or slow etcd."""
     host.slowness.end()
     _signal(host, signal.SIGCONT)
-    return f"etcd on {host.node.name} runs on."
+    return f"etcd on {host.node.name} is running again."
 
 
 @action("slow", On.RUNNING)
 def slow(lab: Supervisor, host: Host) -> str:
-    """Make etcd on a node answer late, without leaving the cluster."""
+    """Make etcd on a node respond slowly, without dropping out of the cluster."""
     host.slowness.begin()
     return f"etcd on {host.node.name} is slow."
 
@@ -69,9 +69,9 @@ def slow_disk(lab: Supervisor, host: Host) -> str:
 
 @action("fast", On.RUNNING)
 def fast(lab: Supervisor, host: Host) -> str:
-    """End slow and slow-disk."""
+    """Undo slow and slow-disk."""
     host.slowness.end()
-    return f"etcd on {host.node.name} is as fast as ever."
+    return f"etcd on {host.node.name} is back to normal speed."
 
 
 @action("crash", On.RUNNING)
@@ -83,16 +83,16 @@ def crash(lab: Supervisor, host: Host) -> str:
 
 @action("manifest-away", On.RUNNING)
 def manifest_away(lab: Supervisor, host: Host) -> str:
-    """Move etcd's static pod manifest into the home of core, as people do to stop it."""
+    """Move etcd's static pod manifest to the core user's home directory, as people do to stop it."""
     source, target = _manifests(host)
     with contextlib.suppress(FileNotFoundError):
         source.rename(target)
-    return f"etcd's manifest was taken away on {host.node.name}."
+    return f"etcd's manifest on {host.node.name} was moved away."
 
 
 @action("manifest-back", On.RUNNING)
 def manifest_back(lab: Supervisor, host: Host) -> str:
-    """End manifest-away."""
+    """Undo manifest-away."""
     source, target = _manifests(host)
     if target.exists() and not source.exists():
         target.rename(source)
@@ -100,28 +100,29 @@ def manifest_back(lab: Supervisor, host: Host) -> str:
 
 
 def _manifests(host: Host) -> tuple[Path, Path]:
-    """The manifest's regular path, and the one to which users move it."""
+    """Return the manifest's regular path and the path that users move it to."""
     name = "etcd-pod.yaml"
     return host.node.at(f"{places.MANIFESTS}/{name}"), host.node.at(f"{places.HOME}/{name}")
 
 
 @action("hang-start", On.RUNNING)
 def hang_start(lab: Supervisor, host: Host) -> str:
-    """Let etcd on a node hang in its start, since ten minutes: its database is locked."""
+    """Make etcd on a node look stuck in startup for ten minutes, waiting on a locked database."""
     if not host.node.at(places.DATABASE).is_file():
-        raise NotAllowed(f"{host.node.name} has no etcd data that could be locked.")
+        raise NotAllowed(f"{host.node.name} has no etcd data to lock.")
     host.slowness.end()
     host.kubelet.restart(hangs=HANGS)
-    # Until etcd itself runs, its container would tell that it has waited for something else that long.
+    # Wait until etcd itself is running. Before that, the container would look as if it had spent all that
+    # time waiting for something else.
     end = time.monotonic() + BEGINS
     while not _runs(host) and time.monotonic() < end:
         time.sleep(0.05)
-    return f"etcd on {host.node.name} hangs in its start."
+    return f"etcd on {host.node.name} is stuck in startup."
 
 
 @action("slow-start", On.RUNNING)
 def slow_start(lab: Supervisor, host: Host) -> str:
-    """Restart etcd on a node as slowly as a real host does: its ports stay taken for a minute."""
+    """Restart etcd on a node as slowly as a real host does: its ports stay in use for a minute."""
     host.kubelet.ports_taken = TIME_WAIT
     host.kubelet.restart()
     return f"etcd on {host.node.name} waits {TIME_WAIT:.0f} s for its ports whenever it is restarted."
@@ -129,14 +130,14 @@ def slow_start(lab: Supervisor, host: Host) -> str:
 
 @action("quick-start", On.RUNNING)
 def quick_start(lab: Supervisor, host: Host) -> str:
-    """End slow-start."""
+    """Undo slow-start."""
     host.kubelet.ports_taken = 0.0
     host.kubelet.restart()
-    return f"etcd on {host.node.name} starts at once."
+    return f"etcd on {host.node.name} starts without delay again."
 
 
 def _runs(host: Host) -> bool:
-    """Whether the start script has come to etcd, by the log."""
+    """Return whether the log shows that the start script has got as far as running etcd."""
     lines = host.kubelet.last_words("etcd", "etcd").splitlines()
     return any(line.startswith(("+ exec ", "{")) for line in lines)
 
@@ -145,7 +146,7 @@ def _signal(host: Host, number: int) -> None:
     pid = host.kubelet.pid
     if pid is None and number == signal.SIGSTOP:
         raise NotAllowed(
-            f"etcd does not run on {host.node.name}.", f"Start it first: start {host.node.name}."
+            f"etcd is not running on {host.node.name}.", f"Start it first with: start {host.node.name}"
         )
     if pid is not None:
         processes.signal_group(pid, number)

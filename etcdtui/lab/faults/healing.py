@@ -1,4 +1,4 @@
-"""Ends the faults that the demo's menu offers, whichever of them there are."""
+"""Undoes whichever faults from the demo's menu are active."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ PATIENCE = 50.0  # seconds for all members to become healthy
 
 @action("heal", On.LAB)
 def heal(lab: Supervisor) -> str:
-    """End stop, power-off, slow, expire-cert, damage-data, runaway and fill-database, everywhere."""
+    """Undo stop, power-off, slow, expire-cert, damage-data, runaway and fill-database on all nodes."""
     load.scale_down(lab, NAMESPACE)
     disasters.quorum_back(lab)
     hosts = [host for host in lab.fleet.hosts if host.power is Power.ON]
@@ -31,12 +31,14 @@ def heal(lab: Supervisor) -> str:
         database.roomy_quota(lab)
     for alarm in lab.post("/v3/maintenance/alarm", {"action": "GET"}).get("alarms", []):
         lab.post("/v3/maintenance/alarm", {"action": "DEACTIVATE", **alarm})
-    return "Healed. Figures need a minute to forget it."
+    return "Healed. Metrics take a minute to settle."
 
 
 def _wait_for_members(lab: Supervisor) -> None:
     end = time.monotonic() + PATIENCE
     while down := [node.name for node in lab.operator.plan().nodes if not lab.monitor.healthy(node.name)]:
         if time.monotonic() > end:
-            raise NotAllowed(f"The faults are ended, but {down[0]} is not healthy.", "Diagnose it: enter.")
+            raise NotAllowed(
+                f"The faults were undone, but {down[0]} is not healthy.", "Press Enter on it to diagnose it."
+            )
         time.sleep(0.2)

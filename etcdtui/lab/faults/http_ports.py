@@ -1,4 +1,4 @@
-"""Separate HTTP port of etcd, as introduced host by host by the update to OpenShift 4.23."""
+"""etcd's separate HTTP port, which the update to OpenShift 4.23 introduces host by host."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from etcdtui.lab.supervisor import Supervisor
 
 @action("split-http", On.RUNNING)
 def split_http(lab: Supervisor, host: Host) -> str:
-    """Have etcd on a node serve HTTP on a port of its own, as from OpenShift 4.23 on."""
+    """Make etcd on a node serve HTTP on a separate port, as in OpenShift 4.23 and later."""
     _join(host)
     host.node.at(places.HTTP_PORT).write_text(str(places.free_ports(1)[0]))
     return _served(lab, host)
@@ -21,7 +21,7 @@ def split_http(lab: Supervisor, host: Host) -> str:
 
 @action("hide-http", On.RUNNING)
 def hide_http(lab: Supervisor, host: Host) -> str:
-    """The same behind a firewall, which drops what is sent to that port."""
+    """Like split-http, but with a firewall that drops all traffic to that port."""
     _join(host)
     port, named = places.free_ports(2)
     host.node.at(places.HTTP_PORT).write_text(str(port))
@@ -32,7 +32,7 @@ def hide_http(lab: Supervisor, host: Host) -> str:
 
 @action("join-http", On.RUNNING)
 def join_http(lab: Supervisor, host: Host) -> str:
-    """End split-http and hide-http."""
+    """Undo split-http and hide-http."""
     _join(host)
     return _served(lab, host)
 
@@ -51,7 +51,7 @@ def _served(lab: Supervisor, host: Host) -> str:
 
 
 def roll_out(lab: Supervisor, host: Host) -> None:
-    """Rewrite etcd's static pod manifest; the kubelet restarts it."""
+    """Rewrite etcd's static pod manifest, which makes the kubelet restart etcd."""
     node = host.node
     manifest = yamlfile.load(node.at(f"{places.MANIFESTS}/etcd-pod.yaml").read_text())
     revision = int(manifest["metadata"]["labels"]["revision"])

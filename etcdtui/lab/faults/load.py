@@ -1,4 +1,4 @@
-"""Clients that ask too much of etcd."""
+"""Clients that overload etcd."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ from etcdtui.lab.supervisor import Supervisor
 
 @action("runaway", On.RUNNING)
 def start_runaway(lab: Supervisor, host: Host) -> str:
-    """Let a controller rewrite its objects without end, through the API server of a node."""
+    """Start a controller that rewrites its objects endlessly through a node's API server."""
     scale_down(lab, NAMESPACE)
     lab.runaway = Runaway(host.node)
-    return f"A controller in {NAMESPACE} runs away."
+    return f"A runaway controller is now writing in {NAMESPACE}."
 
 
 @action("scale-down", On.NAMESPACE)
 def scale_down(lab: Supervisor, namespace: str) -> str:
-    """Stop the controllers of a namespace; in the right one, that ends runaway."""
+    """Stop the controllers of a namespace; in the right namespace, this undoes runaway."""
     if namespace == NAMESPACE and lab.runaway is not None:
         lab.runaway.end()
         lab.runaway = None
-    return f"No controller runs in {namespace} any more."
+    return f"All controllers in {namespace} are stopped."

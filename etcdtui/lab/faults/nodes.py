@@ -1,4 +1,4 @@
-"""Nodes as the API shows them: cordoned, being updated, and topologies besides three equal masters."""
+"""Changes to how the API shows nodes: cordons, config rollouts, and other control plane topologies."""
 
 from __future__ import annotations
 
@@ -37,9 +37,9 @@ _ROLE = "node-role.kubernetes.io/"
 
 @action("topology", On.NAME)
 def topology(lab: Supervisor, name: str) -> str:
-    """Let the control plane be of another topology, as External or DualReplica."""
+    """Switch the control plane to another topology, such as External or DualReplica."""
     if name not in NODES_OF:
-        raise NotAllowed(f"A lab knows no topology {name!r}.", f"It knows: {', '.join(NODES_OF)}.")
+        raise NotAllowed(f"There is no topology {name!r}.", f"Known topologies: {', '.join(NODES_OF)}.")
     lab.machines.topology = name
     if name == "HighlyAvailableArbiter":
         arbiter(lab, lab.fleet.host(lab.plan.nodes[-1].name))
@@ -53,7 +53,7 @@ def topology(lab: Supervisor, name: str) -> str:
     if name == EXTERNAL:
         for node in lab.plan.nodes:
             lab.store.change(NODES, node.name, _worker)
-    return f"The topology of the control plane is {name}."
+    return f"The control plane topology is now {name}."
 
 
 @action("cordon", On.HOST)
@@ -65,9 +65,9 @@ def cordon(lab: Supervisor, host: Host) -> str:
 
 @action("uncordon", On.HOST)
 def uncordon(lab: Supervisor, host: Host) -> str:
-    """End cordon."""
+    """Undo cordon."""
     _write(lab.store, host.node.name, {}, cordoned=False)
-    return f"{host.node.name} is not cordoned."
+    return f"{host.node.name} is no longer cordoned."
 
 
 @action("delete-node", On.NAME)
@@ -77,47 +77,47 @@ def delete_node(lab: Supervisor, name: str) -> str:
         lab.store.delete(NODES, name)
     except ApiRefusal as exc:
         raise NotAllowed(f"The API has no node {name}.") from exc
-    return f"The node {name} is deleted."
+    return f"The Node {name} was deleted."
 
 
 @action("pool-rollout", On.HOST)
 def pool_rollout(lab: Supervisor, host: Host) -> str:
-    """Let the machine-config operator roll out to the masters; it is draining this one."""
+    """Start a machine config rollout on the control plane, and drain this node."""
     wanted = name_configuration("master", str(uuid.uuid4()))
     notes = {DESIRED: wanted, STATE: "Working", WANTED_DRAIN: f"drain-{wanted}"}
     _write(lab.store, host.node.name, notes, cordoned=True)
     lab.store.change(
         POOLS, "master", lambda pool: {**pool, "spec": {**pool["spec"], "configuration": {"name": wanted}}}
     )
-    return f"The master pool is updating, {host.node.name} is being drained."
+    return f"The control plane pool is updating, and {host.node.name} is being drained."
 
 
 @action("pool-updated", On.LAB)
 def pool_updated(lab: Supervisor) -> str:
-    """End pool-rollout: every master has the new configuration."""
+    """Finish pool-rollout, so that every control plane node has the new configuration."""
     for node in lab.store.list(NODES):
         pool = "arbiter" if f"{_ROLE}arbiter" in node["metadata"]["labels"] else "master"
         _write(lab.store, node["metadata"]["name"], configured(lab.store, pool), cordoned=False)
-    return "The master pool is updated."
+    return "The control plane pool is up to date."
 
 
 @action("forbid-pools", On.LAB)
 def forbid_pools(lab: Supervisor) -> str:
-    """Let the API refuse to show machine config pools, as to a login with narrow rights."""
+    """Make the API refuse to show machine config pools, as it does for a restricted account."""
     lab.api.forbidden = frozenset({POOLS})
-    return "The machine config pools may not be read."
+    return "Reading the machine config pools is now forbidden."
 
 
 @action("allow-pools", On.LAB)
 def allow_pools(lab: Supervisor) -> str:
-    """End forbid-pools."""
+    """Undo forbid-pools."""
     lab.api.forbidden = frozenset()
-    return "The machine config pools may be read."
+    return "Reading the machine config pools is allowed again."
 
 
 @action("arbiter", On.HOST)
 def arbiter(lab: Supervisor, host: Host) -> str:
-    """Make a node the arbiter beside two masters: etcd runs there, and little else."""
+    """Make a node the arbiter for two control plane nodes: it runs etcd and little else."""
     if lab.store.find(POOLS, "arbiter") is None:
         found(lab.store, "arbiter")
 
@@ -137,7 +137,7 @@ def arbiter(lab: Supervisor, host: Host) -> str:
 
 
 def _write(store: Store, name: str, notes: dict[str, str], *, cordoned: bool) -> None:
-    """Raises NotAllowed for a host without a Node."""
+    """Add annotations to a Node, and cordon or uncordon it. Raises NotAllowed if there is no such Node."""
 
     def written(node: Document) -> Document:
         meta = node["metadata"]
@@ -159,7 +159,7 @@ def _change(store: Store, name: str, how: Callable[[Document], Document]) -> Non
 
 
 def _worker(node: Document) -> Document:
-    """The API of a hosted control plane only shows workers."""
+    """Return the Node as a worker, because the API of a hosted control plane shows only workers."""
     meta = node["metadata"]
     labels = {key: value for key, value in meta["labels"].items() if not key.startswith(_ROLE)}
     return {**node, "metadata": {**meta, "labels": {**labels, f"{_ROLE}worker": ""}}, "spec": {"taints": []}}

@@ -9,7 +9,7 @@ import signal
 import sys
 import time
 
-# Started for every query, so imports for types would double its time.
+# This script starts for every query, and importing the types would double its run time.
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -46,7 +46,7 @@ def main(root: str, system_path: str, image: str, words: list[str]) -> int:
     if verb == "version":
         print("RuntimeName:  lab\nRuntimeApiVersion:  v1")
         return 0
-    return fail(f"this lab's crictl does not know {verb!r}")
+    return fail(f"this lab's crictl does not support {verb!r}")
 
 
 def ps(containers: list[State], rest: list[str]) -> int:
@@ -72,7 +72,7 @@ def ps(containers: list[State], rest: list[str]) -> int:
             else:
                 filters.append(labelled(value))
         else:
-            return fail(f"this lab's crictl ps does not know {word!r}")
+            return fail(f"this lab's crictl ps does not support {word!r}")
     if state:
         wanted = [c for c in containers if c["state"] == state]
     else:
@@ -153,7 +153,7 @@ def stop(containers: list[State], rest: list[str]) -> int:
 
 
 def signalled(pid: int, number: int) -> bool:
-    """Whether its process group existed."""
+    """Send a signal to a process group, and return whether the group existed."""
     try:
         os.killpg(pid, number)
     except OSError:
@@ -162,6 +162,7 @@ def signalled(pid: int, number: int) -> bool:
 
 
 def on_one(verb: str, containers: list[State], rest: list[str], system_path: str, image: str) -> int:
+    """Run exec, logs or inspect on one container."""
     rest = list(rest)
     tail = None
     while rest and rest[0].startswith("-"):

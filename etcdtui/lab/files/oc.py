@@ -1,5 +1,9 @@
-"""Simulates oc on a host: `oc get KIND [NAME] [-n NAMESPACE] [-o json|name|jsonpath=...]`, `oc get
---raw=PATH`, and `oc adm wait-for-stable-cluster [--minimum-stable-period=1m] [--timeout=1h]`."""
+"""Simulates oc on a host. These commands are supported:
+
+oc get KIND [NAME] [-n NAMESPACE] [-o json|name|jsonpath=...]
+oc get --raw=PATH
+oc adm wait-for-stable-cluster [--minimum-stable-period=1m] [--timeout=1h]
+"""
 
 import base64
 import json
@@ -57,7 +61,7 @@ def main(kubeconfig: str, words: list[str]) -> int:
     if plain == ["get"] and "raw" in options:
         return raw(kubeconfig, options["raw"])
     if len(plain) < 2 or plain[0] != "get" or plain[1].split("/")[0] not in KINDS:
-        print(f"error: this lab's oc only knows: oc get {'|'.join(KINDS)}", file=sys.stderr)
+        print(f"error: this lab's oc only supports: oc get {'|'.join(KINDS)}", file=sys.stderr)
         return 1
     kind, _, name = plain[1].partition("/")
     path = KINDS[kind].format(namespace=namespace)
@@ -81,7 +85,7 @@ def main(kubeconfig: str, words: list[str]) -> int:
 
 
 def seconds(text: str) -> float:
-    """Parse ``1h``, ``5m`` or ``30s``."""
+    """Parse a duration such as ``1h``, ``5m`` or ``30s`` into seconds."""
     return sum(
         float(number) * {"h": 3600, "m": 60, "s": 1}[unit]
         for number, unit in re.findall(r"([\d.]+)([hms])", text)
@@ -89,8 +93,10 @@ def seconds(text: str) -> float:
 
 
 def wait_for_stable(kubeconfig: str, period: float, timeout: float) -> int:
-    """Wait until every operator has been available, not progressing and
-    not degraded for ``period`` seconds."""
+    """Wait until every operator has been stable for ``period`` seconds.
+
+    An operator is stable if it is available, not progressing and not degraded.
+    """
     end, since, printed = time.monotonic() + timeout, None, ""
     while True:
         try:
@@ -112,7 +118,7 @@ def wait_for_stable(kubeconfig: str, period: float, timeout: float) -> int:
 
 
 def unsettled(operator: Any) -> list[str]:
-    """Why an operator is not stable."""
+    """Return one message for each condition that keeps an operator from being stable."""
     name = operator["metadata"]["name"]
     told = {c["type"]: c for c in operator["status"]["conditions"]}
     wanted = {"Available": "True", "Progressing": "False", "Degraded": "False"}
@@ -159,7 +165,7 @@ def read(kubeconfig: str, path: str) -> bytes:
 
 
 def texts(document: Any, template: str) -> list[str]:
-    """Values of a template like {.a.b[?(@.type=="X")].c}."""
+    """Return the values that a template such as {.a.b[?(@.type=="X")].c} selects."""
     values = [document]
     for part in re.findall(r"\.(\w+)|\[\?\(@\.(\w+)==\"([^\"]*)\"\)\]|\[(\*)\]", template):
         field, key, value, every = part

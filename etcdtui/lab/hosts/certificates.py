@@ -1,4 +1,4 @@
-"""Certificate authority and certificates. Elliptic curve keys, because they are fast to create."""
+"""A certificate authority and its certificates. They use elliptic curve keys, which are fast to create."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ class Pair:
     key: bytes
 
     def write(self, certificate: Path, key: Path) -> None:
-        """Write both files; only the owner can read the key."""
+        """Write both files. Only the owner can read the key."""
         write_private(key, self.key)
         write_private(certificate, self.certificate, 0o644)
 
     def is_at(self, certificate: Path, key: Path) -> bool:
-        """Whether both files have this content."""
+        """Return whether the two files hold this certificate and key."""
         try:
             return (certificate.read_bytes(), key.read_bytes()) == (self.certificate, self.key)
         except OSError:
@@ -59,7 +59,7 @@ class Authority:
         self.pem = self._certificate.public_bytes(serialization.Encoding.PEM)
 
     def issue(self, name: str, hosts: tuple[str, ...], *, days: float = 1095, organization: str = "") -> Pair:
-        """Issue a certificate for server and client use. Negative ``days``: it expired that long ago."""
+        """Issue a certificate for server and client use. With negative ``days``, it expired that long ago."""
         key = ec.generate_private_key(ec.SECP256R1())
         subject = [x509.NameAttribute(NameOID.COMMON_NAME, name)]
         if organization:
@@ -97,7 +97,7 @@ class Authority:
 
 
 def ssh_key(comment: str) -> tuple[bytes, str]:
-    """Create an ed25519 key: the private file, and the public line."""
+    """Create an ed25519 key, and return the private key file's content and the public key line."""
     key = ed25519.Ed25519PrivateKey.generate()
     private = key.private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.OpenSSH, serialization.NoEncryption()
@@ -107,7 +107,7 @@ def ssh_key(comment: str) -> tuple[bytes, str]:
 
 
 def write_private(path: Path, data: bytes, mode: int = 0o600) -> None:
-    """Replace ``path`` atomically, with ``mode`` from the beginning."""
+    """Replace ``path`` atomically with a file that is never more permissive than ``mode``."""
     path.parent.mkdir(parents=True, exist_ok=True)
     fresh = path.with_name(path.name + ".new")
     fresh.unlink(missing_ok=True)

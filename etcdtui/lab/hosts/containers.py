@@ -1,4 +1,4 @@
-"""Environment of a command in a container: mounted paths, variables, programs."""
+"""The environment of a command in a container: its mounted paths, variables and programs."""
 
 from __future__ import annotations
 
@@ -14,21 +14,21 @@ from etcdtui.lab.hosts.pod import mounted
 
 @dataclass(frozen=True, slots=True)
 class Entered:
-    """A command as it runs on this machine."""
+    """A container's command, translated so that it can run on this machine."""
 
     words: tuple[str, ...]
     environment: Mapping[str, str]
     folder: Path
-    mounts: Mapping[str, str]  # container paths with their local paths
+    mounts: Mapping[str, str]  # maps container paths to local paths
 
     @property
     def typed(self) -> bool:
-        """Whether it is a shell that reads its commands, which have container paths as well."""
+        """Whether this is a shell that reads its commands from stdin. Those contain container paths too."""
         return self.words in (("sh",), ("bash",))
 
 
 def enter(host: Host, container: ContainerState, words: Sequence[str]) -> Entered:
-    """``words`` in a container of a static pod."""
+    """Return the local command that runs ``container_argv`` in a container of a static pod."""
     node, given = host.node, host.kubelet.environment
     environment = {
         **given,

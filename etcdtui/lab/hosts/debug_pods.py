@@ -1,7 +1,7 @@
-"""Pods created by clients on the hosts, as by `oc debug node/…`: one container with its own process.
+"""Pods that clients create on the hosts, as `oc debug node/…` does. Each has one container with a process.
 
-A host's ``/`` is a local folder. So ``chroot /host`` is simulated: the command after it gets the environment
-of a root login, with control plane paths replaced by local ones.
+A host's ``/`` is a local directory, so ``chroot /host`` is simulated. The command after it gets the
+environment of a root login, with control plane paths replaced by local ones.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from etcdtui.lab.hosts.fleet import Host, Power
 from etcdtui.lab.hosts.pod import mounted
 from etcdtui.lab.metadata import Document, condition, now
 
-POD = "LAB_POD"  # environment variable of all processes in a pod
+POD = "LAB_POD"  # set for every process in a pod
 _HOST = "/host"
 _FOLDERS = (
     "/etc/kubernetes",
@@ -32,12 +32,12 @@ _FOLDERS = (
     "/var/log",
     "/var/tmp",
 )
-"""Host folders that commands may use."""
+"""The host directories that commands may use."""
 
 
 @dataclass(slots=True)
 class Made:
-    """A pod with its process. ``limit``: activeDeadlineSeconds. ``process`` is None if its host is off."""
+    """A pod and its process. ``process`` is None if the host was off when the pod was created."""
 
     document: Document
     host: Host
@@ -64,11 +64,11 @@ class Made:
 
 
 class DebugPods:
-    """All pods by namespace and name. Thread-safe."""
+    """A thread-safe registry of the pods that clients created, by namespace and name."""
 
     def __init__(self) -> None:
-        self.security: dict[str, str] = {}  # pod security level by namespace; "privileged" by default
-        self.denied: set[str] = set()  # missing permissions of the token's user, for example "create pods"
+        self.security: dict[str, str] = {}  # by namespace; the default is "privileged"
+        self.denied: set[str] = set()  # of the token's user, such as "create pods"
         self._lock = threading.Lock()
         self._pods: dict[tuple[str, str], Made] = {}
 
@@ -103,14 +103,14 @@ class DebugPods:
             _end(made)
 
     def listed(self, namespace: str) -> list[Document]:
-        """Pods in the API's format."""
+        """Return the pods of a namespace in the API's format."""
         with self._lock:
             found = [made for (where, _), made in self._pods.items() if where == namespace]
         return [_status_of(made) for made in found]
 
 
 def enter(made: Made, words: Sequence[str]) -> tuple[Entered, Callable[[], bool]]:
-    """``words`` in its container, and a function that tells whether that still runs."""
+    """Return the local command for ``argv``, and a function that checks that the pod is still running."""
 
     def there() -> bool:
         _judge(made)
@@ -126,7 +126,7 @@ def _entered(host: Host, uid: str, words: Sequence[str]) -> Entered:
     environment = {**given, POD: uid, "HOME": str(node.at("/root"))}
     for number, word in enumerate(words):
         if word == "chroot" and tuple(words[number + 1 : number + 2]) == (_HOST,):
-            # From here on it is the host with root as the user.
+            # The rest of the command runs as root on the host.
             place = {folder: str(node.at(folder)) for folder in _FOLDERS}
             environment |= {"LAB_SUDO": "yes", "PATH": f"{node.at(places.BIN)}:{_system(given['PATH'])}"}
             words = [*words[:number], *words[number + 2 :]]
@@ -135,7 +135,7 @@ def _entered(host: Host, uid: str, words: Sequence[str]) -> Entered:
 
 
 def _system(path: str) -> str:
-    """PATH without the etcd image, which comes first."""
+    """Return PATH without its first entry, which is the etcd image."""
     return path.partition(":")[2]
 
 
@@ -174,5 +174,5 @@ def _status_of(made: Made) -> Document:
 
 
 def suffix() -> str:
-    """Random suffix for generateName."""
+    """Return a random suffix for generateName."""
     return secrets.token_hex(3)[:5]

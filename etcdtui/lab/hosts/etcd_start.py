@@ -1,12 +1,13 @@
-"""Start-up script of OpenShift's etcd container: it requests the member list, then waits for its ports.
+"""The startup script of OpenShift's etcd container. It requests the member list, then waits for its ports.
 
-Its messages are the real ones. Two things are faster: the kubelet sets how long the ports stay in use, and a
-missing member continues to query, where the real script ends after ten attempts and is restarted.
+Its messages are the real ones. Two things are faster than on a real host. The lab's kubelet decides how long
+the ports stay in use. And a member that is missing from the list keeps querying, whereas the real script
+exits after ten attempts and is restarted.
 """
 
 from __future__ import annotations
 
-FOUND = "Waiting for ports"  # logged after the discovery
+FOUND = "Waiting for ports"
 # A template for str.format. The discovery is skipped when a new cluster starts, but not after a restart.
 SCRIPT = """\
 set -eu

@@ -1,4 +1,4 @@
-"""Hosts of a lab: created, powered on and off, destroyed, rebuilt. Independent of the cluster's state."""
+"""Creates, powers, destroys and rebuilds the hosts of a lab, independently of the cluster's state."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from etcdtui.lab.paths import Node, Plan
 
 
 class Power(enum.Enum):
-    """State of a host as seen from outside."""
+    """The state of a host as seen from outside."""
 
     ON = "on"
     OFF = "off"
@@ -33,9 +33,11 @@ class Power(enum.Enum):
 
 @dataclass(slots=True)
 class Host:
-    """A host. ``registered`` and ``serving``: its kubelet has its client and its serving certificate.
+    """A simulated control plane host.
 
-    ``new_install``: this installation has not created a Node yet, so one of its name is a former host's.
+    ``registered`` means that its kubelet has a client certificate, and ``serving`` that it has a serving
+    certificate. ``is_new_install`` means that this installation has not created a Node yet, so any Node with
+    its name belongs to a former host.
     """
 
     node: Node
@@ -46,17 +48,17 @@ class Host:
     registered: bool = True
     serving: bool = True
     new_install: bool = False
-    since: str = field(default_factory=now)  # of the last change
-    moment: float = field(default_factory=time.monotonic)  # the same as monotonic time
+    since: str = field(default_factory=now)
+    moment: float = field(default_factory=time.monotonic)
     hole: Hole | None = None
     firewall: Hole | None = None  # in front of etcd's HTTP port
 
     def mark(self) -> None:
-        """Record a change of this host."""
+        """Record that the state of this host has just changed."""
         self.since, self.moment = now(), time.monotonic()
 
     def silent(self, patience: float) -> bool:
-        """Whether its kubelet has been unreachable long enough for the cluster to notice."""
+        """Return whether the kubelet has been unreachable for at least this many seconds."""
         if self.power is Power.ON and self.registered:
             stopped = self.kubelet.stopped_at
             return stopped is not None and time.time() - stopped >= patience
@@ -64,7 +66,7 @@ class Host:
 
     @property
     def silent_since(self) -> str:
-        """When its kubelet was heard of last, of a silent one."""
+        """When an unreachable kubelet last reported its status."""
         stopped = self.kubelet.stopped_at if self.power is Power.ON and self.registered else None
         return self.since if stopped is None else written(stopped)
 
@@ -74,9 +76,9 @@ class Host:
 
 
 class Fleet:
-    """All hosts by name, including destroyed ones until their name is reused.
+    """All hosts by name. A destroyed host is kept until its name is reused.
 
-    ``changed`` is called when hosts or host keys change.
+    ``on_change`` is called whenever the hosts or their host keys change.
     """
 
     def __init__(
@@ -94,34 +96,32 @@ class Fleet:
 
     @property
     def hosts(self) -> tuple[Host, ...]:
-        """All hosts."""
         return tuple(self._hosts.values())
 
     @property
     def has_ssh(self) -> bool:
-        """Whether the hosts have SSH."""
         return self._kind != sshd.NONE
 
     def find(self, name: str) -> Host | None:
-        """The host ``name``; None if it never existed."""
+        """Return the host with that name, or None if it never existed."""
         return self._hosts.get(name)
 
     def host(self, name: str) -> Host:
-        """The host ``name``. Raises NotAllowed."""
+        """Return the host with that name. Raises NotAllowed if there is none."""
         found = self._hosts.get(name)
         if found is None:
-            raise NotAllowed(f"This lab has no node {name!r}.", f"It has: {', '.join(self._hosts)}.")
+            raise NotAllowed(f"This lab has no node {name!r}.", f"Its nodes are: {', '.join(self._hosts)}.")
         return found
 
     def running(self, name: str) -> Host:
-        """The host ``name``, which must be on. Raises NotAllowed."""
+        """Return the host with that name. Raises NotAllowed unless it is powered on."""
         found = self.host(name)
         if found.power is not Power.ON:
-            raise NotAllowed(f"{name} is {found.power.value}.", f"First: {_way_back(found)} {name}.")
+            raise NotAllowed(f"{name} is {found.power.value}.", f"First run: {_way_back(found)} {name}")
         return found
 
     def plan(self, names: Iterable[str]) -> Plan:
-        """The lab with these hosts as cluster nodes, sorted by name."""
+        """Return the layout of the lab with these hosts as its nodes, sorted by name."""
         wanted = sorted((self._hosts[name].node for name in names if name in self._hosts), key=_by_number)
         return replace(self._plan, nodes=tuple(wanted))
 
@@ -132,12 +132,14 @@ class Fleet:
             host.kubelet.start()
 
     def start_ssh(self, say: Callable[[str], None]) -> None:
-        """Start all SSH servers, the built-in ones if this machine's sshd
-        does not work. Raises ConfigError."""
+        """Start all SSH servers. Fall back to the built-in server if this machine's sshd does not work.
+
+        Raises ConfigError.
+        """
         each(self._start_ssh, self.hosts)
         self.changed()
         if self._may_fall_back and not sshd.lets_in(self._plan, self.hosts[0].node):
-            say("this machine's sshd does not let us in; using the built-in SSH server")
+            say("cannot log in through this machine's sshd; using the built-in SSH server")
             self._kind = "builtin"
             each(self._fall_back, self.hosts)
             self.changed()
@@ -152,7 +154,7 @@ class Fleet:
             _fill(host)
 
     def power_off(self, name: str) -> None:
-        """Cut the power: processes are killed, and nothing responds. Raises NotAllowed."""
+        """Cut a host's power, which kills its processes, so that nothing responds. Raises NotAllowed."""
         with self._lock:
             self._cut(self.running(name), Power.OFF)
 
@@ -162,7 +164,7 @@ class Fleet:
             host = self.host(name)
             if host.power is Power.DESTROYED:
                 raise NotAllowed(
-                    f"{name} is destroyed.", f"Install a new host in its place: build-node {name}."
+                    f"{name} is destroyed.", f"Install a new host in its place with: build-node {name}"
                 )
             if host.power is Power.ON:
                 return
@@ -189,11 +191,11 @@ class Fleet:
         with self._lock:
             known = self._hosts.get(node.name)
             if known is not None and known.power is not Power.DESTROYED:
-                raise NotAllowed(f"There is a node {node.name}, and it is {known.power.value}.")
+                raise NotAllowed(f"The node {node.name} already exists and is {known.power.value}.")
             for other in self._hosts.values():
                 if set(other.node.ports) & set(node.ports):
                     if other.power is not Power.DESTROYED:
-                        raise NotAllowed(f"{other.node.name} has that address, and is {other.power.value}.")
+                        raise NotAllowed(f"{other.node.name} uses that address and is {other.power.value}.")
                     _fill(other)
             tree.write_host(self._plan, node, self._path)
             host = self._host(node)
@@ -238,7 +240,7 @@ class Fleet:
         host.slowness.end()
         host.ssh.stop()
         host.kubelet.close()
-        # Kills detached processes of sessions as well.
+        # This also kills processes that were detached from their sessions.
         processes.end_marked(self._plan.identity, str(host.node.root))
         host.power = power
         host.mark()
@@ -280,10 +282,13 @@ def _by_number(node: Node) -> tuple[int, str]:
 
 
 def _kind_of_server(asked: str) -> tuple[str, bool]:
-    """The kind of server to start first, and whether the built-in one may replace it. Raises ConfigError."""
+    """Return the kind of SSH server to try first, and whether the built-in one may replace it.
+
+    Raises ConfigError.
+    """
     found = sshd.find_openssh() is not None
     if asked == "openssh" and not found:
-        raise ConfigError("This machine has no sshd.", "Use --ssh builtin, or install OpenSSH's server.")
+        raise ConfigError("This machine has no sshd.", "Use --ssh builtin, or install the OpenSSH server.")
     if asked == "auto":
         return ("openssh", True) if found else ("builtin", False)
     return asked, False

@@ -1,6 +1,6 @@
-"""Simulated kubelet: follows the host's manifests folder, and runs a real etcd from its manifest.
+"""A simulated kubelet that watches the host's manifests directory and runs a real etcd from its manifest.
 
-Only the member's container ``etcd`` has a process. The others count as running while their pod exists.
+Only the member's ``etcd`` container has a process. The others count as running while their pod exists.
 """
 
 from __future__ import annotations
@@ -28,13 +28,13 @@ from etcdtui.lab.paths import Node
 _INSTALLER = ("installer", "installer")  # pod and container
 POLL = 0.2
 BACKOFF = (1.0, 2.0, 4.0, 8.0, 10.0)
-_STARTED = "kubelet-started"  # a mark that systemctl leaves, too
+_STARTED = "kubelet-started"  # systemctl writes this marker too
 _SETTLED = 20.0  # a container that ran this long is restarted without a delay
 
 
 @dataclass(frozen=True, slots=True)
 class ContainerState:
-    """State of a container, the source for crictl and the API."""
+    """The state of a container, from which crictl and the API build their output."""
 
     id: str
     name: str
@@ -50,14 +50,14 @@ class ContainerState:
     exit_code: int | None = None
     waiting: str = ""
     log: str = ""
-    message: str = ""  # last log lines of an ended container
+    message: str = ""  # last log lines of a container that has exited
     env: Mapping[str, str] = field(default_factory=dict)
     mounts: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
 class _Run:
-    """The container that has a process."""
+    """etcd's container, the only one that has a process."""
 
     pod: Pod
     spec: Container
@@ -68,10 +68,10 @@ class _Run:
 
 
 class Kubelet:
-    """Follows one host's manifests. ``environment``: for every container.
+    """Watches one host's manifests and runs their containers, each with ``environment``.
 
-    ``ports_taken``: seconds for which etcd's ports stay in use after its end (TIME-WAIT). On a real host
-    these are 60 s, and etcd's container waits for them.
+    ``port_release_seconds`` is how long etcd's ports stay in use after it exits (TIME-WAIT). On a real host
+    that is 60 s, and etcd's container waits for them.
     """
 
     def __init__(
@@ -81,7 +81,7 @@ class Kubelet:
         self.ports_taken = ports_taken
         self._etcd_ended: float | None = None
         self.database_lock = DatabaseLock(node.at(places.DATABASE))
-        self._hangs = 0.0  # seconds for which the next start seems to have hung; 0 if it does not
+        self._hangs = 0.0  # how long the next start appears to have hung; 0 for a normal start
         self.environment = environment
         self._reaper = reaper
         self._lock = threading.RLock()
@@ -89,7 +89,8 @@ class Kubelet:
         self._pods: dict[str, Pod] = {}
         self._states: dict[tuple[str, str], ContainerState] = {}
         self._gone: list[ContainerState] = []
-        self._before: dict[tuple[str, str], ContainerState] = {}  # last ended container for each running one
+        # The last exited instance of each running container
+        self._before: dict[tuple[str, str], ContainerState] = {}
         self._run: _Run | None = None
         self._written: tuple[ContainerState, ...] | None = None
         # Readers never wait for the lock, because stopping a frozen container takes its whole grace period.
@@ -100,7 +101,7 @@ class Kubelet:
         self._thread = threading.Thread(target=self._watch, name=f"kubelet-{node.name}", daemon=True)
 
     def start(self) -> None:
-        """Start following the manifests."""
+        """Start watching the manifests."""
         self._start_unit()
         self._thread.start()
 
@@ -109,7 +110,7 @@ class Kubelet:
         self._stopped.with_name(_STARTED).touch()
 
     def consume_start(self) -> bool:
-        """Whether the unit was started or restarted since the last call."""
+        """Return whether the unit was started or restarted since the last call."""
         try:
             self._stopped.with_name(_STARTED).unlink()
         except FileNotFoundError:
@@ -122,7 +123,7 @@ class Kubelet:
         if self._thread.is_alive():
             self._thread.join()
         with self._lock:
-            # Without a grace period, because the folder is removed as well.
+            # No grace period is needed, because the directory is removed as well.
             self._stop_process(0)
 
     def hold(self, held: bool) -> None:
@@ -138,8 +139,11 @@ class Kubelet:
             self._sync()
 
     def restart(self, hangs: float = 0.0) -> None:
-        """Restart etcd's process. ``hangs``: it waits for its locked database, and its container tells that
-        it has been running for that many seconds."""
+        """Restart etcd's process.
+
+        With ``hang_seconds``, etcd waits for its locked database, and its container reports that it has
+        already been running for that long.
+        """
         with self._lock:
             self._stop_process(self._run.pod.grace if self._run else 0)
             self._hangs = hangs
@@ -160,13 +164,15 @@ class Kubelet:
 
     @property
     def held(self) -> bool:
-        """Whether the unit is stopped, as by ``systemctl stop kubelet``: containers
-        continue to run, but none is started."""
+        """Whether the unit is stopped, as after ``systemctl stop kubelet``.
+
+        Running containers keep running, but none is started.
+        """
         return self._stopped.exists()
 
     @property
     def stopped_at(self) -> float | None:
-        """When its unit was stopped, epoch seconds; None while it runs."""
+        """When the unit was stopped, in epoch seconds, or None while it is running."""
         try:
             return self._stopped.stat().st_mtime
         except OSError:
@@ -174,26 +180,26 @@ class Kubelet:
 
     @property
     def pid(self) -> int | None:
-        """Process ID of etcd; None if it is not running."""
+        """The process ID of etcd, or None if it is not running."""
         run = self._run
         process = run.process if run else None
         return process.pid if process is not None and process.poll() is None else None
 
     def pods(self) -> dict[str, Pod]:
-        """Static pods by name."""
+        """Return the static pods by name."""
         return self._published[0]
 
     def containers(self, pod: str) -> list[ContainerState]:
-        """Containers of a pod in the order of its manifest."""
+        """Return the containers of a pod in the order of its manifest."""
         return [state for state in self._published[1] if state.pod == pod]
 
     def last_words(self, pod: str, container: str) -> str:
-        """End of a container's log."""
+        """Return the end of a container's log."""
         state = next((state for state in self.containers(pod) if state.name == container), None)
         return _last_lines(Path(state.log)) if state is not None else ""
 
     def previous(self, state: ContainerState) -> ContainerState | None:
-        """The previous container in its place."""
+        """Return the instance of this container that ran before its last restart."""
         return self._published_before.get((state.pod, state.name))
 
     def _watch(self) -> None:
@@ -274,7 +280,7 @@ class Kubelet:
         restarts = state.restarts + (1 if state.started_at else 0)
         log = Path(state.log).with_name(f"{restarts}.log")
         if state.started_at:
-            # Like the real kubelet, which keeps the last ended container with its log.
+            # Like the real kubelet, keep the last exited container and its log.
             self._before[key] = state
             log.with_name(f"{restarts - 2}.log").unlink(missing_ok=True)
         self.node.at(places.DATA).mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -305,7 +311,7 @@ class Kubelet:
         )
 
     def _start_of_etcd(self, restarts: int, now: float) -> dict[str, str]:
-        """Variables for the script in ``etcd_start``."""
+        """Return the environment variables for the script in ``etcd_start``."""
         ended = self._etcd_ended
         taken = 0 if ended is None else max(0, round(ended + self.ports_taken - now))
         return {"LAB_RESTARTS": str(restarts), "LAB_PORTS_TAKEN": str(taken)}
@@ -329,7 +335,7 @@ class Kubelet:
     def _record_exit(self, run: _Run, process: subprocess.Popen[bytes], waiting: str) -> None:
         processes.signal_group(process.pid, signal.SIGKILL)
         self._reaper.forget(process.pid)
-        self.database_lock.release()  # its container ends with all processes
+        self.database_lock.release()  # all processes of a container exit with it
         self._etcd_ended = time.monotonic()
         code = process.returncode
         key = (run.pod.name, run.spec.name)
@@ -348,7 +354,7 @@ class Kubelet:
         states = tuple(self._states.values())
         before = dict(self._before)
         self._published, self._published_before = (dict(self._pods), states), before
-        # The newest first, as crictl lists them.
+        # Sort the newest first, as crictl does.
         known = tuple(sorted((*states, *before.values(), *self._gone), key=lambda state: -state.created))
         if known != self._written:
             self._written = known
@@ -364,7 +370,7 @@ def _is_member(pod: Pod, container: Container) -> bool:
 
 
 def _last_lines(log: Path) -> str:
-    # Termination message of a failed container, as in the real kubelet: 2048 bytes, 80 lines.
+    # Like the real kubelet, limit the termination message to 2048 bytes and 80 lines.
     try:
         with log.open("rb") as file:
             file.seek(max(0, log.stat().st_size - 2048))

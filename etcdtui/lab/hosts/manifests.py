@@ -1,4 +1,4 @@
-"""Static pods of a control plane host, and the variables they share with its scripts."""
+"""The static pods of a control plane host, and the variables that they share with its scripts."""
 
 from __future__ import annotations
 
@@ -9,14 +9,13 @@ from etcdtui.lab.hosts import etcd_start
 from etcdtui.lab.paths import Node, Plan
 
 QUOTA = 8 * 1024**3
-# Initial revisions.
 REVISIONS = {
     "etcd-pod": 7,
     "kube-apiserver-pod": 9,
     "kube-controller-manager-pod": 6,
     "kube-scheduler-pod": 6,
 }
-# The other three have no process: they count as running while their manifest exists.
+# The three other static pods have no process. They count as running while their manifest exists.
 COMPANIONS = {
     "kube-apiserver-pod": (
         "openshift-kube-apiserver",
@@ -31,7 +30,7 @@ COMPANIONS = {
         ("kube-scheduler", "kube-scheduler-cert-syncer", "kube-scheduler-recovery-controller"),
     ),
 }
-# Containers beside etcd, without processes.
+# The other containers in etcd's pod. They have no processes.
 _BESIDE = {
     "etcdctl": "trap TERM INT; sleep infinity & wait",
     "etcd-metrics": "exec etcd grpc-proxy start",
@@ -126,7 +125,7 @@ exec etcd{arguments} \\
 
 
 def shared_variables(plan: Plan, node: Node, prefix: str = "") -> dict[str, str]:
-    """Variables of etcd.env and of the pods. ``prefix``: for the certificates' paths."""
+    """Return the variables that etcd.env and the pods share. ``prefix`` is put before certificate paths."""
     inside = prefix + places.POD_CERTIFICATES
     variables = {
         "ALL_ETCD_ENDPOINTS": plan.client_urls,
@@ -154,14 +153,14 @@ def _quota(node: Node) -> str:
 
 
 def etcd_env(plan: Plan, node: Node) -> str:
-    """The host's etcd.env, which has certificate paths inside the pod like the real one."""
+    """Return the text of the host's etcd.env. Like the real one, it uses the pod's certificate paths."""
     variables = shared_variables(plan, node, str(node.root))
     variables["ETCD_DATA_DIR"] = str(node.at(places.DATA))
     return "".join(f'export {name}="{value}"\n' for name, value in variables.items())
 
 
 def etcd_pod(plan: Plan, node: Node, revision: int, *, founding: bool) -> dict[str, Any]:
-    """The static pod of etcd. ``founding``: the members create a new cluster instead of joining one."""
+    """Build etcd's static pod. With ``new_cluster``, the member forms a cluster instead of joining one."""
     shared = shared_variables(plan, node)
     own = {
         **shared,
@@ -191,7 +190,7 @@ def etcd_pod(plan: Plan, node: Node, revision: int, *, founding: bool) -> dict[s
 
 
 def restore_pods(plan: Plan, node: Node, revision: int) -> dict[str, dict[str, Any]]:
-    """Prepared restore pods by file name."""
+    """Build the restore pods that are prepared on a host, by file name."""
     found = {"pod": restore_pod(plan, node, revision)}
     if "only" in plan.era.has:
         found["quorum-restore-pod"] = _lonely(plan, node, revision, _script(node, _ALONE, arguments=' "$@"'))
@@ -199,7 +198,7 @@ def restore_pods(plan: Plan, node: Node, revision: int) -> dict[str, dict[str, A
 
 
 def restore_pod(plan: Plan, node: Node, revision: int) -> dict[str, Any]:
-    """The static pod with which cluster-restore.sh replaces etcd's: one member, old data, no etcdctl."""
+    """Build the pod that cluster-restore.sh puts in place of etcd's: one member, old data, no etcdctl."""
     return _lonely(plan, node, revision, _script(node, _RESTORE, bump=plan.era.bump))
 
 
@@ -274,7 +273,7 @@ def _pod(containers: list[dict[str, Any]], hosts: dict[str, str], revision: int)
 
 
 def companion_pod(name: str, revision: int) -> dict[str, Any]:
-    """A static pod beside etcd; ``name``: its manifest without ``.yaml``."""
+    """Build one of the other static pods. ``name`` is the name of its manifest without ``.yaml``."""
     namespace, containers = COMPANIONS[name]
     app = name.removesuffix("-pod")
     resources = {"path": f"{places.RESOURCES}/{name}-{revision}"}

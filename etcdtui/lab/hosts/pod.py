@@ -14,7 +14,7 @@ from etcdtui.lab import yaml_file as yamlfile
 
 @dataclass(frozen=True, slots=True)
 class Container:
-    """Command and environment, with paths inside the pod replaced by local ones."""
+    """A container's command and environment, with paths inside the pod replaced by local ones."""
 
     name: str
     image: str
@@ -25,7 +25,7 @@ class Container:
 
 @dataclass(frozen=True, slots=True)
 class Pod:
-    """A static pod. ``source``: its manifest; a changed manifest is a new pod."""
+    """A static pod. If its manifest changes, it counts as a new pod."""
 
     name: str
     namespace: str
@@ -36,12 +36,12 @@ class Pod:
 
     @property
     def uid(self) -> str:
-        """Derived from the manifest, as in the real kubelet."""
+        """A hash of the manifest, as in the real kubelet."""
         return hashlib.md5(self.source.encode(), usedforsecurity=False).hexdigest()
 
 
 def parse(text: str, root: Path) -> Pod:
-    """Parse a manifest for the host with ``/`` in ``root``. Raises ValueError with a sentence."""
+    """Parse a manifest for the host whose ``/`` is at ``root``. Raises ValueError if it is not a pod."""
     document = yamlfile.load(text)
     try:
         meta, spec = document["metadata"], document["spec"]
@@ -63,7 +63,7 @@ def parse(text: str, root: Path) -> Pod:
 
 
 def mounted(text: str, mounts: Mapping[str, str]) -> str:
-    """``text`` with all paths inside the pod replaced by local ones."""
+    """Return ``text`` with all paths inside the pod replaced by local ones."""
     if not mounts:
         return text
     inside = "|".join(re.escape(path) for path in sorted(mounts, key=len, reverse=True))

@@ -1,4 +1,4 @@
-"""Ports of a powered-off host, which neither accept nor refuse connections."""
+"""The ports of a powered-off host, which neither accept nor refuse connections."""
 
 from __future__ import annotations
 
@@ -10,10 +10,11 @@ from etcdtui.lab import paths as places
 
 
 class Hole:
-    """Blocks ports so that connections time out, as for a powered-off host.
+    """Blocks ports so that connections time out, as they do for a powered-off host.
 
-    Closed ports would refuse immediately, which only a running host does. So a listen queue of length zero is
-    filled, and Linux drops further packets. On other systems, and for ports in use, connections are refused.
+    A closed port would refuse immediately, which only a running host does. So this class fills a listen queue
+    of length zero, after which Linux drops further packets. On other systems, and for ports that are in use,
+    connections are refused.
     """
 
     def __init__(self, ports: Iterable[int]) -> None:

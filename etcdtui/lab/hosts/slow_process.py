@@ -1,4 +1,4 @@
-"""Slows down a member that stays in the cluster: it is stopped most of the time, or its flushes are late."""
+"""Slows down a member without taking it out of the cluster, by pausing it or by delaying its flushes."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ from etcdtui.children import processes
 from etcdtui.errors import ConfigError
 from etcdtui.lab.hosts.kubelet import POLL, Kubelet
 
-# Well below the election timeout of 1000 ms.
+# The pause is far shorter than the election timeout of 1000 ms.
 STOPPED = 0.35
 AWAKE = 0.05
 FLUSH = 0.15
 
 
 class Slowness:
-    """Of one host's etcd, whichever process that is."""
+    """Injects delays into the etcd of one host, even across restarts of its process."""
 
     def __init__(self, kubelet: Kubelet) -> None:
         self._kubelet = kubelet
@@ -33,16 +33,16 @@ class Slowness:
         return self._thread is not None
 
     def begin(self) -> None:
-        """Stop it again and again."""
+        """Pause etcd over and over, so that it runs only a fraction of the time."""
         self._repeat(self._pause)
 
     def delay_flushes(self) -> None:
-        """Raises ConfigError if this machine cannot do that."""
+        """Delay every flush of etcd. Raises ConfigError if this machine cannot do that."""
         require_strace()
         self._repeat(self._trace)
 
     def end(self) -> None:
-        """Return to full speed."""
+        """Let etcd run at full speed again."""
         thread, self._thread = self._thread, None
         self._ended.set()
         if thread is not None:
@@ -71,9 +71,9 @@ class Slowness:
 
 
 def require_strace() -> None:
-    """Raises ConfigError unless strace can delay the flushes of a running process."""
+    """Raise ConfigError unless strace can delay the flushes of a running process."""
     if shutil.which("strace") is None:
-        raise ConfigError("A slow disk needs strace, and this machine has none.", "Install it (Linux only).")
+        raise ConfigError("A slow disk needs strace, which is not installed.", "Install it (Linux only).")
     with (
         subprocess.Popen(["cat"], stdin=subprocess.PIPE) as patient,
         _attach(patient.pid) as tracer,
@@ -89,7 +89,10 @@ def require_strace() -> None:
 
 @contextlib.contextmanager
 def _attach(pid: int) -> Iterator[subprocess.Popen[str]]:
-    """strace ends with the process; until then it reports only threads that come and go."""
+    """Attach strace to a process to delay its flushes.
+
+    strace exits with the process. Until then it reports only the threads that start and exit.
+    """
     delay = f"inject=fdatasync:delay_exit={FLUSH * 1e6:.0f}"
     words = ["strace", "-f", "-o", os.devnull, "-e", "trace=fdatasync", "-e", delay, "-p", str(pid)]
     with subprocess.Popen(

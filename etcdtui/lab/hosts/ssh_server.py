@@ -1,7 +1,7 @@
-"""SSH server based on paramiko, for machines without sshd.
+"""An SSH server based on paramiko, for machines without sshd.
 
-Supports public keys and any number of commands, each with real pipes and an exit code. As in OpenSSH,
-commands continue when their connection ends.
+It supports public keys and any number of commands, each with real pipes and an exit code. As in OpenSSH,
+commands keep running when their connection closes.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _CHUNK = 64 * 1024
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """Settings written by the lab."""
+    """The settings that the lab writes for the server."""
 
     port: int
     user: str
@@ -36,7 +36,7 @@ class Settings:
 
 
 class Session(paramiko.ServerInterface):
-    """Authentication and requests of one connection."""
+    """Handles the authentication and the requests of one connection."""
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
@@ -69,13 +69,14 @@ class Session(paramiko.ServerInterface):
 
 
 def _answer_then_start(channel: Any, message: Any) -> None:
-    # This and the table below are the lab's only private names of paramiko: it has no hook after an answer.
+    # paramiko has no hook that runs after a reply. This call and the table below are the only places where
+    # the lab uses its private names.
     paramiko.Channel._handle_request(channel, message)  # type: ignore[attr-defined]
     channel.transport.server_object.start_accepted()
 
 
 class Transport(paramiko.Transport):
-    """Starts a command only after the response to its request: a fast one could end before."""
+    """Starts a command only after its request has been answered, because a fast command could exit first."""
 
     _channel_handler_table: ClassVar[dict[int, Any]] = {
         **paramiko.Transport._channel_handler_table,  # type: ignore[attr-defined]
@@ -84,7 +85,7 @@ class Transport(paramiko.Transport):
 
 
 def run(channel: paramiko.Channel, command: str, settings: Settings) -> None:
-    """Run a command with its three streams in the channel, which is closed at its end."""
+    """Run a command with its three streams connected to the channel, and close the channel when it exits."""
     user = {"USER": settings.user, "LOGNAME": settings.user, "SHELL": "/bin/sh"}
     process = subprocess.Popen(
         ["/bin/sh", "-c", command],
@@ -102,7 +103,8 @@ def run(channel: paramiko.Channel, command: str, settings: Settings) -> None:
             target=_pump_out, args=(process.stderr.fileno(), channel.sendall_stderr), daemon=True
         ),
     ]
-    # The pump gets a descriptor of its own: one that is closed twice may be another command's by then.
+    # The pump gets its own descriptor. If one were closed twice, its number might belong to another command
+    # by the second time.
     with process.stdin:
         threading.Thread(target=_pump_in, args=(channel, os.dup(process.stdin.fileno())), daemon=True).start()
     for thread in outputs:
@@ -155,7 +157,7 @@ def _welcome(connection: socket.socket, key: paramiko.PKey, settings: Settings) 
         return
     held: list[paramiko.Channel] = []
     while transport.is_active():
-        # The transport has only weak references to its channels: without another one they would close.
+        # The transport keeps only weak references to its channels, so they would close without this list.
         channel = transport.accept(5)
         held = [known for known in held if not known.closed]
         if channel is not None:

@@ -1,4 +1,4 @@
-"""SSH server of each host: OpenSSH if installed, otherwise the built-in one."""
+"""The SSH server of each host: OpenSSH if it is installed, otherwise the built-in one."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ NONE = "none"
 
 
 def find_openssh() -> str | None:
-    """Absolute path of sshd, which it requires."""
+    """Return the absolute path of sshd, or None. sshd refuses to start from a relative path."""
     for folder in (None, "/usr/sbin:/usr/local/sbin:/usr/lib/ssh:/opt/homebrew/sbin"):
         found = shutil.which("sshd", path=folder)
         if found:
@@ -38,7 +38,7 @@ def find_openssh() -> str | None:
 
 
 class SshServer:
-    """SSH server of one host; can be stopped, started, frozen and thawed."""
+    """The SSH server of one host. It can be stopped, started, frozen and thawed."""
 
     def __init__(
         self, plan: Plan, node: Node, kind: str, environment: Mapping[str, str], reaper: Reaper
@@ -64,11 +64,11 @@ class SshServer:
         return bool(self._frozen)
 
     def start(self) -> None:
-        """Start the server; returns when it listens. Raises ConfigError."""
+        """Start the server and wait until it is listening. Raises ConfigError."""
         with self._lock:
             if self.running or self.kind == NONE:
                 return
-            # sshd only needs PATH; it overwrites its environment, so a mark would be lost.
+            # sshd needs only PATH. It overwrites its environment, so a marker variable would be lost.
             self._process = processes.start(
                 self._words(), env=processes.python_environment(), log=self._log, cwd=Path("/")
             )
@@ -76,7 +76,7 @@ class SshServer:
             self._wait_for_banner(self._process)
 
     def stop(self) -> None:
-        """Stop the server with all sessions."""
+        """Stop the server and all its sessions."""
         with self._lock:
             process, self._process, self._frozen = self._process, None, []
             if process is None:
@@ -87,7 +87,7 @@ class SshServer:
             self._reaper.forget(process.pid)
 
     def freeze(self) -> None:
-        """Freeze the server with its sessions and their processes, like a hanging host."""
+        """Freeze the server, its sessions and their processes, as on a hung host."""
         with self._lock:
             if self._process is None or self._process.poll() is not None:
                 return
@@ -98,7 +98,7 @@ class SshServer:
                 self._frozen = everyone
 
     def thaw(self) -> None:
-        """Continue all frozen processes."""
+        """Resume all frozen processes."""
         with self._lock:
             processes.signal_all(reversed(self._frozen), signal.SIGCONT)
             self._frozen = []
@@ -174,13 +174,13 @@ class SshServer:
             time.sleep(0.03)
         log = self._log.read_text(encoding="utf-8", errors="replace").strip().splitlines()
         raise ConfigError(
-            f"The SSH server of {self.node.name} does not start: {log[-1] if log else 'it said nothing'}",
+            f"The SSH server on {self.node.name} did not start: {log[-1] if log else 'its log is empty'}",
             "Try --ssh builtin.",
         )
 
 
 def lets_in(plan: Plan, node: Node) -> bool:
-    """Whether the operator's key can log in: OpenSSH refuses locked accounts."""
+    """Return whether the operator's key can log in. OpenSSH refuses locked accounts."""
     options = ("BatchMode=yes", "IdentitiesOnly=yes", "IdentityAgent=none", "ConnectTimeout=10")
     words = ["ssh", "-F", "none", "-p", str(node.ssh), "-i", str(plan.operator_key)]
     for option in (*options, f"UserKnownHostsFile={plan.known_hosts}"):
@@ -199,7 +199,7 @@ def lets_in(plan: Plan, node: Node) -> bool:
 
 
 def current_user() -> str:
-    """Name of the present user, the only one that the server can log in."""
+    """Return the name of the current user, who is the only one that the server can log in."""
     return pwd.getpwuid(os.getuid()).pw_name
 
 
@@ -209,7 +209,7 @@ def _complaints(sshd: str, config: Path) -> str:
 
 
 def _make_privilege_folder(sshd: str, config: Path) -> None:
-    # When root starts sshd without its service, its empty privilege separation folder is missing.
+    # If root starts sshd outside its service, the empty privilege separation directory is missing.
     missing = re.search(r"Missing privilege separation directory: (\S+)", _complaints(sshd, config))
     if missing and os.geteuid() == 0:
         Path(missing.group(1)).mkdir(mode=0o755, parents=True, exist_ok=True)

@@ -1,4 +1,4 @@
-"""Simulated operators: those of etcd and the other static pods, and the Machine API.
+"""Simulated operators for etcd, the other static pods and the Machine API.
 
-The etcd operator follows the one of OpenShift 4.20. Its delays are shorter; its order is the same.
+The etcd operator is modeled on the one in OpenShift 4.20. It acts in the same order, with shorter delays.
 """

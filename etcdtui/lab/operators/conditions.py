@@ -13,7 +13,7 @@ from etcdtui.lab.operators.rollout import RolloutStatus
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """A condition before it has a time."""
+    """A condition that has no transition time yet."""
 
     type: str
     status: bool
@@ -22,7 +22,10 @@ class Report:
 
 
 def merge_reports(conditions: Sequence[Document], reports: Iterable[Report]) -> list[Document]:
-    """The conditions after these reports, sorted by type. A time changes only with the status."""
+    """Return the conditions updated with these reports, sorted by type.
+
+    A condition's transition time changes only when its status does.
+    """
     by_type = {existing["type"]: existing for existing in conditions}
     for report in reports:
         before = by_type.get(report.type)
@@ -32,7 +35,7 @@ def merge_reports(conditions: Sequence[Document], reports: Iterable[Report]) -> 
 
 
 def report_error(kind: str, message: str) -> Report:
-    """A Degraded condition, which is true if there is a message."""
+    """Return a Degraded condition, which is true if there is a message."""
     return Report(kind, bool(message), "Error" if message else "AsExpected", message)
 
 
@@ -98,7 +101,7 @@ def report_nodes(nodes: Sequence[NodeState], status: RolloutStatus) -> Iterator[
 
 
 def summarize(conditions: Sequence[Document]) -> Iterator[Report]:
-    """The three conditions of the ClusterOperator etcd, from those of the operator's own resource."""
+    """Derive the three conditions of the etcd ClusterOperator from those of the operator's own resource."""
     by_type = {existing["type"]: existing for existing in conditions}
 
     def quote(kind: str) -> str:

@@ -40,7 +40,10 @@ _KEPT_IN_ETCD = (ETCDS, CONFIG_MAPS, SECRETS, *map(operator_resource, OTHERS))
 
 
 class ControlPlaneOperators:
-    """They act while ``is_api_up``. ``progressing`` makes the API show a rollout that restarts nothing."""
+    """The four static pod operators, which act only while the API is up.
+
+    Setting ``progressing`` makes the API show a rollout that restarts nothing.
+    """
 
     def __init__(
         self,
@@ -63,7 +66,7 @@ class ControlPlaneOperators:
         self.progressing = False
 
     def plan(self) -> Plan:
-        """The lab with the nodes known to the API."""
+        """Return the layout of the lab, limited to the nodes that the API knows."""
         return self._fleet.plan(self._store.names(NODES))
 
     def adopt(self) -> None:
@@ -75,7 +78,7 @@ class ControlPlaneOperators:
             self._write_status(plural, RolloutStatus(revision, current, None, {"reason": ""}))
 
     def read_resource(self, plural: str) -> Document:
-        """An operator's resource as the API shows it. Raises ApiRefusal."""
+        """Return an operator's resource as the API shows it. Raises ApiRefusal."""
         resource = self._store.find(operator_resource(plural), "cluster")
         if resource is None:
             raise not_found(operator_resource(plural), "cluster")
@@ -113,7 +116,10 @@ class ControlPlaneOperators:
         self._store.change(operator_resource(plural), "cluster", update)
 
     def _follow_undo(self, member_ids: frozenset[str]) -> None:
-        """The lab's objects are not in etcd. If earlier members return after an outage, their objects do."""
+        """Bring back the old objects if an earlier set of members returns after an outage.
+
+        On a real cluster that happens by itself, but the lab's objects are not stored in etcd.
+        """
         if not member_ids:
             self._had_outage = True
             return

@@ -1,4 +1,4 @@
-"""Certificate signing requests of kubelets, until they are approved."""
+"""Creates the certificate signing requests of kubelets, and issues certificates once they are approved."""
 
 from __future__ import annotations
 
@@ -21,8 +21,7 @@ _BOOTSTRAPPER = "system:serviceaccount:openshift-machine-config-operator:node-bo
 
 
 def ask(store: Store, node: str, signer: str) -> str:
-    """Create a kubelet's request for its client certificate, or for its
-    serving one; returns the request's name."""
+    """Create a kubelet's request for a client or serving certificate, and return the request's name."""
     serving = signer == SERVING
     name = "csr-" + "".join(secrets.choice("bcdfghjklmnpqrstvwxz2456789") for _ in range(5))
     group = "system:nodes" if serving else "system:serviceaccounts"
@@ -44,12 +43,14 @@ def ask(store: Store, node: str, signer: str) -> str:
 
 
 def verdict(store: Store, name: str) -> str:
-    """Approved, Denied, Pending or Gone."""
+    """Return the state of a request: Approved, Denied, Pending or Gone."""
     found = store.find(CSRS, name)
     if found is None:
         return "Gone"
     said = {item["type"] for item in found.get("status", {}).get("conditions", [])}
-    return "Denied" if "Denied" in said else "Approved" if "Approved" in said else "Pending"
+    if "Denied" in said:
+        return "Denied"
+    return "Approved" if "Approved" in said else "Pending"
 
 
 def issue(store: Store, name: str, certificate: bytes) -> None:

@@ -1,4 +1,7 @@
-"""What a simulated operator sees and changes. The lab implements it, and so do tests with real Kubernetes."""
+"""The interfaces through which a simulated operator sees and changes its cluster.
+
+The lab implements them, and so do the tests that use real Kubernetes.
+"""
 
 from __future__ import annotations
 
@@ -14,8 +17,10 @@ Clock = Callable[[], float]  # monotonic seconds
 
 
 class ObjectStore(Protocol):
-    """Objects of the Kubernetes API. All that an operator must remember is kept there, so that a restore
-    takes it back in time. Raises ApiRefusal and OSError."""
+    """The objects of the Kubernetes API. Methods raise ApiRefusal and OSError.
+
+    An operator keeps everything that it must remember here, so that a restore takes it back in time.
+    """
 
     def find(self, resource: str, name: str) -> Document | None: ...
     def names(self, resource: str) -> tuple[str, ...]: ...
@@ -24,7 +29,7 @@ class ObjectStore(Protocol):
 
 
 class EtcdClient(Protocol):
-    """The members of etcd, as in ``lab.members.Monitor``."""
+    """Access to the etcd members, as ``lab.members.LabMemberMonitor`` provides it."""
 
     def members(self) -> tuple[Member, ...]: ...
     def well(self, member: Member) -> bool: ...
@@ -38,7 +43,7 @@ class NodeState:
     node: Node
     pod_revision: int | None  # None without a pod, 0 for a restore pod
     pod_ready: bool
-    awaits_member: bool = False  # etcd's container runs, and waits for its entry in the member list
+    awaits_member: bool = False  # etcd's container is waiting to appear in the member list
     not_ready_since: str = ""  # empty while the Node is Ready
     waiting_containers: tuple[tuple[str, str], ...] = ()  # names with reasons, such as CrashLoopBackOff
 
@@ -51,13 +56,13 @@ class StaticPods(Protocol):
     """One kind of static pod on all control plane nodes."""
 
     def read_nodes(self) -> tuple[NodeState, ...]:
-        """One for each Node object, in a constant order."""
+        """Return the state of each Node object, always in the same order."""
 
     def start_installer(self, node: Node) -> bool:
-        """Start the installer's container; False if that host starts no pods now."""
+        """Start the installer's container. Return False if that host cannot start pods right now."""
 
     def finish_installer(self, node: Node, revision: int, all_nodes: Sequence[Node]) -> None:
-        """Write the revision's files and manifest, whatever is there, and end the installer's container."""
+        """Write the revision's files and manifest over whatever is there, and stop the installer."""
 
 
 def apply_fields(objects: ObjectStore, resource: str, name: str, namespace: str, **fields: Any) -> None:

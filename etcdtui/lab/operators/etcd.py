@@ -1,14 +1,16 @@
 """The simulated etcd operator. The lab runs it, and so do the tests with real Kubernetes.
 
-Each rule is one of the real operator of OpenShift 4.20:
+Each of these rules is taken from the real operator in OpenShift 4.20:
 
-- A revision is made for every change of the voters, nodes, certificates or ``forceRedeploymentReason``.
-- The quorum guard stops new revisions only, and not during a rollout. It shows in RevisionControllerDegraded.
+- Every change of the voters, nodes, certificates or ``forceRedeploymentReason`` creates a revision.
+- The quorum guard blocks only new revisions, and not during a rollout. It is reported in
+  RevisionControllerDegraded.
 - Certificates are issued between rollouts, and cause the next one.
 - A learner is added only after the installer has started etcd's container on its node.
-- The installer prefers the node in the worst state, and waits for a dead one until its Node is deleted.
-- What it reports of members and nodes lags behind.
-- After an outage of the API it does nothing, and its old status stays, until it has its Lease again.
+- The installer picks the node in the worst state first. If that node is down, it waits until the Node is
+  deleted.
+- What the operator reports about members and nodes lags behind.
+- After an API outage, the operator does nothing and its old status stays until it has its Lease again.
 """
 
 from __future__ import annotations
@@ -39,7 +41,7 @@ from etcdtui.lab.timing import Pace
 
 
 class EtcdOperator:
-    """Stepped by its owner; never waits."""
+    """The simulated etcd operator. Its owner calls ``step`` repeatedly, and no call blocks."""
 
     def __init__(
         self,
@@ -69,7 +71,7 @@ class EtcdOperator:
         self._write_status(status, self._observe(members, nodes, status))
 
     def step(self, *, api_is_up: bool = True) -> None:
-        """Do what is possible now."""
+        """Do whatever can be done right now."""
         try:
             self._rollout.finish_installer()
             members = self._etcd.members()
@@ -129,7 +131,10 @@ class EtcdOperator:
         ]
 
     def _delay(self, reports: Sequence[Report]) -> list[Report]:
-        """The reports that two samples in a row agree on, so that each lags by one to two intervals."""
+        """Return only the reports that two samples in a row agree on.
+
+        As a result, each report lags by one to two intervals.
+        """
         if self._clock() < self._next_sample:
             return []
         self._next_sample = self._clock() + self._pace.report
@@ -148,13 +153,13 @@ class EtcdOperator:
 def describe_status(
     status: RolloutStatus, existing: Sequence[Document], reports: Sequence[Report] = ()
 ) -> Document:
-    """The whole status of an operator's resource; ``existing`` are its conditions so far."""
+    """Build the whole status of an operator's resource."""
     merged = conditions.merge_reports(existing, [*reports, *conditions.report_rollout(status)])
     return {**status.to_fields(), "conditions": merged}
 
 
 def pretend_rollout(resource: Document) -> Document:
-    """The resource as it would be while the last node is updated."""
+    """Return the resource as it would look while the last node is being updated."""
     status = read_status(resource)
     last, revision = list(status.current)[-1], status.latest + 1
     current = {**dict.fromkeys(status.current, revision), last: status.latest}

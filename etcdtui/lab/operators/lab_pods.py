@@ -16,7 +16,10 @@ from etcdtui.lab.paths import Node, Plan
 
 
 class CompanionPods:
-    """A static pod without a process, which is ready as soon as it is there. ``pod``: its manifest's stem."""
+    """A static pod that has no process and is ready as soon as it exists.
+
+    ``pod`` is the name of its manifest without ``.yaml``.
+    """
 
     def __init__(self, fleet: Fleet, plan: Callable[[], Plan], access: tree.ApiAccess, pod: str) -> None:
         self._fleet, self._plan, self._access, self._pod = fleet, plan, access, pod
@@ -35,7 +38,7 @@ class CompanionPods:
 
 
 class EtcdPods:
-    """etcd's pods. ``notice``: seconds until a silent node is not Ready."""
+    """etcd's pods. ``not_ready_seconds`` is how long a node can be unreachable before it is not Ready."""
 
     def __init__(
         self, fleet: Fleet, plan: Callable[[], Plan], keyring: Keyring, readiness: Readiness, notice: float
@@ -47,7 +50,7 @@ class EtcdPods:
         return tuple(self._read_node(self._fleet.host(node.name)) for node in self._plan().nodes)
 
     def probe(self) -> None:
-        """Probe the containers as their kubelets do, also while no operator looks at them."""
+        """Probe the containers as their kubelets do, even while no operator is checking them."""
         for host in self._fleet.hosts:
             self._is_ready(host)
 
@@ -96,11 +99,14 @@ def _starts_pods(host: Host) -> bool:
 
 def _require_power(host: Host) -> None:
     if host.power is not Power.ON:
-        raise OSError(f"{host.node.name} lost its power during the installation")
+        raise OSError(f"{host.node.name} lost power during the installation")
 
 
 def _read_revision(host: Host, app: str) -> int | None:
-    """Also of a dead host: the API keeps its pod until the Node is deleted."""
+    """Return the pod's revision, even if the host is down.
+
+    The API keeps the pod until the Node is deleted.
+    """
     pod = host.kubelet.pods().get(app)
     return None if pod is None else int(pod.labels.get("revision", 0))
 

@@ -1,4 +1,4 @@
-"""The operator's Lease. An outage of the API ends the operator, and its successor must wait for the Lease."""
+"""The operator's Lease. An API outage makes the operator exit, and its successor must wait for the Lease."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from etcdtui.lab.operators.environment import Clock, ObjectStore, apply_fields
 from etcdtui.lab.timing import Pace
 
 NAMESPACE, NAME = "openshift-etcd-operator", "openshift-cluster-etcd-operator-lock"
-# Not scaled like the other delays: it must outlast an election of real etcd, as the real 107 s do.
+# This is not scaled like the other delays. It must outlast an election in real etcd, as the real 107 s do.
 RENEW_DEADLINE_SECONDS = 3.0
 
 
 class LeaderElection:
-    """Decides whether the operator works. ``published`` False: its lock is no Lease, as before 4.10."""
+    """Decides whether the operator is active. Before 4.10 its lock was not a Lease (``uses_lease`` False)."""
 
     def __init__(self, objects: ObjectStore, pace: Pace, clock: Clock, *, published: bool = True) -> None:
         self._objects, self._pace, self._clock, self._published = objects, pace, clock, published
@@ -25,7 +25,7 @@ class LeaderElection:
         self._transitions = 0
 
     def note_outage(self) -> None:
-        """The API does not answer now."""
+        """Record that the API is not responding."""
         now = self._clock()
         if self._outage_started is None:
             self._outage_started = now
@@ -33,7 +33,10 @@ class LeaderElection:
             self._lost = True
 
     def renew(self) -> bool:
-        """Whether the operator leads, now that the API answers. Raises ApiRefusal and OSError."""
+        """Renew the Lease if it is due, and return whether the operator is the leader.
+
+        Call this while the API is responding. Raises ApiRefusal and OSError.
+        """
         now = self._clock()
         if self._lost:
             self._lost, self._outage_started = False, None

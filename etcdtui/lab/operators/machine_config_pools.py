@@ -1,4 +1,4 @@
-"""Simulated machine-config operator: configures pools, and annotates their nodes."""
+"""A simulated machine-config operator, which configures pools and annotates their nodes."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def found(store: Store, *names: str) -> None:
 
 
 def configured(store: Store, pool: str) -> dict[str, str]:
-    """Annotations of a node with its pool's present configuration."""
+    """Return the annotations of a node that has its pool's current configuration."""
     kept = store.find(POOLS, pool)
     return _done(kept["spec"]["configuration"]["name"]) if kept else {}
 

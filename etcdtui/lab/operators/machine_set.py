@@ -1,4 +1,4 @@
-"""Simulated control plane machine set, which replaces each deleted machine while it is active."""
+"""A simulated control plane machine set. While it is active, it replaces each deleted machine."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ NAME = "cluster"
 
 
 def make(store: Store, namespace: str, replicas: int) -> None:
-    """Create an active set, unless there is one. Raises ApiRefusal."""
+    """Create an active machine set. Raises ApiRefusal if there already is one."""
     store.create(
         MACHINE_SETS,
         {
@@ -23,7 +23,7 @@ def make(store: Store, namespace: str, replicas: int) -> None:
 
 
 def replacement(store: Store) -> tuple[str, Document] | None:
-    """Name and specification of the machine that replaces a deleted one now."""
+    """Return the name and spec of the machine that should replace a deleted one, or None if none is due."""
     found = store.find(MACHINE_SETS, NAME)
     machines = store.list(MACHINES)
     leaving = [m for m in machines if "deletionTimestamp" in m["metadata"]]

@@ -1,4 +1,4 @@
-"""Simulated Machine API: creates hosts for new machines, and removes those of deleted ones."""
+"""A simulated Machine API, which creates hosts for new machines and removes the hosts of deleted ones."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _INSTANCE = {Power.ON: "running", Power.OFF: "stopped", Power.DESTROYED: "termin
 
 @dataclass(slots=True)
 class _Machine:
-    """State of a Machine beside its object."""
+    """What the lab tracks about a Machine besides its API object."""
 
     since: float
     node: str = ""
@@ -39,7 +39,7 @@ class _Machine:
 
 
 class Machines:
-    """Creates a host for each Machine, and destroys it with the Machine. Also lets new kubelets join."""
+    """Creates a host for each Machine and destroys it with the Machine. It also lets new kubelets join."""
 
     def __init__(self, fleet: Fleet, store: Store, joining: Joining, plan: Plan, pace: Pace) -> None:
         self._fleet, self._store, self._joining, self._plan, self._pace = fleet, store, joining, plan, pace
@@ -58,22 +58,22 @@ class Machines:
             self._machines[name] = _Machine(0.0, node.name)
 
     def abolish(self) -> None:
-        """Delete all machines: the cluster was installed on manually created hosts."""
+        """Delete all machines, as if the cluster had been installed on hosts that were created by hand."""
         for name in self._store.names(MACHINES):
             self._store.delete(MACHINES, name)
         self._machines.clear()
 
     def become_bare_metal(self) -> None:
-        """Turn all machines into BareMetalHosts from the installation; no other host is registered."""
+        """Back every machine with a BareMetalHost from the installation. No spare host is registered."""
         self.platform = "BareMetal"
         for name, machine in self._machines.items():
             self._store.change(MACHINES, name, partial(_on_metal, node=machine.node))
 
     def build(self, name: str) -> Host:
-        """Create a host as by hand. Raises NotAllowed, also for an invalid name."""
+        """Create a host as a technician would. Raises NotAllowed, for example for an invalid name."""
         number = re.fullmatch(r"masternode([1-9][0-9]?)", name)
         if number is None:
-            raise NotAllowed(f"A node of a lab cannot be called {name!r}.", "For example: masternode4.")
+            raise NotAllowed(f"{name!r} is not a valid name for a lab node.", "For example: masternode4")
         asked, self._address_of = self._address_of, None
         old = self._addresses.get(asked if asked is not None else name)
         built = places.numbered(
@@ -84,18 +84,19 @@ class Machines:
         return host
 
     def address_of(self, name: str) -> None:
-        """Let the next new host get the address of ``name``, or a new one if no host has that name."""
+        """Give the next new host the address of ``name``, or a new address if no host has that name."""
         self._address_of = name
 
     def status(self, machine: Document) -> Document:
-        """Present status of a Machine."""
+        """Return the current status of a Machine."""
         known = self._machines.get(machine["metadata"]["name"])
         host = self._fleet.find(known.node) if known and known.node else None
         if host is None and _is_metal(machine):
             return {"phase": "Provisioning", "errorMessage": NO_HOST}
         if known is None or host is None:
-            phase = "Failed" if known and known.trouble else "Provisioning"
-            return {"phase": phase, **({"errorMessage": known.trouble} if known and known.trouble else {})}
+            if known and known.trouble:
+                return {"phase": "Failed", "errorMessage": known.trouble}
+            return {"phase": "Provisioning"}
         status: Document = {
             "lastUpdated": now(),
             "phase": self._phase(machine, host),
@@ -119,7 +120,7 @@ class Machines:
         return status
 
     def document(self, name: str, spec: Document) -> Document:
-        """A control plane Machine."""
+        """Build a control plane Machine."""
         prefix = "machine.openshift.io/cluster-api"
         return {
             "metadata": {
@@ -191,12 +192,13 @@ class Machines:
             known.trouble = str(exc)
 
     def _name_for(self, machine: str) -> str:
-        """Node name with the machine's number, or the next free one."""
+        """Return the node name that matches the machine's number, or the next free one if that is taken."""
         number = re.search(r"(\d+)$", machine)
         name = f"masternode{int(number[1]) + 1}" if number else ""
         host = self._fleet.find(name)
         taken = name in self._store.names(NODES) or (host is not None and host.power is not Power.DESTROYED)
-        # Its old Machine still has it, and takes host and Node of that name along when it goes.
+        # An old Machine may still hold the name. Deleting it would also remove the host and Node of that
+        # name.
         claimed = any(known.node == name for known in self._machines.values())
         if name and not taken and not claimed:
             return name

@@ -27,7 +27,7 @@ class _Asked:
 
 
 class Joining:
-    """Stepped by its owner; never waits."""
+    """Lets new hosts join. Its owner calls ``step`` repeatedly, and no call blocks."""
 
     def __init__(self, fleet: Fleet, store: Store, authority: Authority, pace: Pace) -> None:
         self._fleet, self._store, self._authority, self._pace = fleet, store, authority, pace
@@ -58,7 +58,7 @@ class Joining:
         verdict = csrs.verdict(self._store, asked.csr)
         if verdict in ("Gone", "Denied") and asked.approved is None:
             del self._asked[name]
-            host.mark()  # it requests again after another boot time
+            host.mark()  # it sends a new request after another boot delay
         elif verdict == "Approved" and asked.approved is None:
             asked.approved = time.monotonic()
             pair = self._authority.issue(f"system:node:{name}", (name,), organization="system:nodes")
@@ -90,7 +90,7 @@ def register(store: Store, name: str) -> None:
 
 
 def node_object(name: str, annotations: Mapping[str, str]) -> Document:
-    """Stored part of a Node; its status is computed."""
+    """Build the stored part of a Node. Its status is computed on request."""
     labels = {
         "kubernetes.io/hostname": name,
         "node-role.kubernetes.io/control-plane": "",

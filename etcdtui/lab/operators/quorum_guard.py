@@ -1,4 +1,4 @@
-"""Simulated quorum guard of the etcd operator: no new revision if the cluster tolerates no failure."""
+"""The simulated quorum guard, which blocks new revisions while the cluster cannot tolerate a failure."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ MIN_HEALTHY_MEMBERS = 3
 
 
 def overridden(spec: Document) -> bool:
-    """Whether an override in the etcd resource disables the guard."""
+    """Return whether an override in the etcd resource disables the quorum guard."""
     overrides = spec.get("unsupportedConfigOverrides")
     value = overrides.get(OVERRIDE) if isinstance(overrides, dict) else None
     return value is True or value == "true"
@@ -22,7 +22,7 @@ def overridden(spec: Document) -> bool:
 def explain_refusal(
     release: LabRelease, spec: Document, members: Sequence[Member], is_healthy: Callable[[Member], bool]
 ) -> str:
-    """The operator's message if the guard would refuse a revision; else empty."""
+    """Return the operator's message if the quorum guard would refuse a revision, or an empty string."""
     replicas = spec["observedConfig"]["controlPlane"]["replicas"]
     if "guard" not in release.has or overridden(spec) or replicas < MIN_HEALTHY_MEMBERS:
         return ""

@@ -1,4 +1,4 @@
-"""Simulated etcd-rev container: records etcd's raft index, so that a restore can exceed it."""
+"""The simulated etcd-rev container. It records etcd's raft index, so that a restore can go beyond it."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from etcdtui.lab.members import Monitor
 from etcdtui.lab.metadata import now
 
 FILE = f"{places.DATA}/revision.json"
-INTERVAL = 5.0  # seconds; a minute in the real one
+INTERVAL = 5.0  # seconds; the real container uses a minute
 
 
 def record_revisions(fleet: Fleet, monitor: Monitor, stopping: threading.Event) -> None:
-    """Update ``revision.json`` on every host with that container, while a member responds."""
+    """Keep ``revision.json`` up to date on every host with that container, while any member responds."""
     while not stopping.wait(INTERVAL):
         with contextlib.suppress(OSError):
             _write(fleet, monitor)

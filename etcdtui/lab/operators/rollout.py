@@ -1,4 +1,4 @@
-"""Rollout of one operator's static pods: a change creates a revision, which is installed node by node."""
+"""Rolls out one operator's static pods. A change creates a revision, which is installed node by node."""
 
 from __future__ import annotations
 
@@ -20,8 +20,9 @@ class RolloutStatus:
     latest: int
     current: Mapping[str, int]  # by node; 0 for a new one
     target: tuple[str, int] | None  # the node that is being updated, and to which revision
-    inputs: Document  # what the latest revision was made of; ``nodes`` names those that it knows
-    uid: str = ""  # of the latest revision: after a restore, its number is used again
+    # The inputs of the latest revision; ``nodes`` names the nodes that it covers
+    inputs: Document
+    uid: str = ""  # identifies the latest revision, whose number is reused after a restore
 
     @property
     def done(self) -> bool:
@@ -29,7 +30,7 @@ class RolloutStatus:
 
     @property
     def message(self) -> str:
-        """For example ``2 nodes are at revision 6; 1 node is at revision 7``."""
+        """A summary such as ``2 nodes are at revision 6; 1 node is at revision 7``."""
         counts = Counter(self.current.values())
         parts = [
             f"{count} {'node is' if count == 1 else 'nodes are'} at revision {revision}"
@@ -66,7 +67,7 @@ def read_status(resource: Document) -> RolloutStatus:
 
 
 def choose_next_node(status: RolloutStatus, nodes: Sequence[NodeState]) -> NodeState | None:
-    """The node in the worst state goes first, also a dead one, for which the rollout then waits."""
+    """Return the outdated node in the worst state. It may be down, in which case the rollout waits for it."""
 
     def rank(state: NodeState) -> tuple[bool, bool, bool, int]:
         current = status.current[state.name]
@@ -86,7 +87,10 @@ class _Installer:
 
 
 class Rollout:
-    """The revision controller and the installer controller. Stepped by its owner; never waits."""
+    """The revision controller and the installer controller.
+
+    The owner calls ``step`` repeatedly, and no call blocks.
+    """
 
     def __init__(self, pods: StaticPods, pace: Pace, clock: Clock) -> None:
         self._pods, self._pace, self._clock = pods, pace, clock
@@ -101,13 +105,15 @@ class Rollout:
         inputs: Document,
         is_blocked: Callable[[RolloutStatus], bool] = lambda status: False,
     ) -> RolloutStatus:
-        """The next status. ``inputs``: what a revision would be made of now."""
+        """Return the next status. ``inputs`` is what a revision would be built from right now."""
         status = self._follow_nodes(status, nodes)
         status = self._make_revision(status, inputs, is_blocked(status))
         return self._install(status, nodes)
 
     def finish_installer(self) -> None:
-        """An installer that has started needs neither the operator nor the API to write its manifest."""
+        """Let a running installer write its manifest once it is due. It needs neither the operator nor the
+        API.
+        """
         installer = self._installer
         if installer is None or self._clock() - installer.started < self._pace.install:
             return

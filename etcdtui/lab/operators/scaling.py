@@ -1,5 +1,7 @@
-"""Simulated member management of the etcd operator: adds waiting members as learners, and promotes them when
-they have caught up. It removes none."""
+"""The simulated member management of the etcd operator.
+
+It adds waiting members as learners and promotes them when they have caught up. It never removes a member.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +14,10 @@ RETRY_SECONDS = 1.0
 
 
 class Scaling:
-    """Stepped by its owner. ``error``: why it is blocked, as the operator's message; empty if it is not."""
+    """Adds and promotes members whenever its owner calls ``step``.
+
+    ``error`` holds the operator's message while scaling is blocked, and is empty otherwise.
+    """
 
     def __init__(self, etcd: EtcdClient, clock: Clock) -> None:
         self._etcd, self._clock = etcd, clock
@@ -20,7 +25,7 @@ class Scaling:
         self.error = ""
 
     def step(self, members: Sequence[Member], nodes: Sequence[NodeState]) -> None:
-        """Add or promote at most one member. It adds none before the installer has started its pod."""
+        """Add or promote at most one member. None is added before the installer has started its pod."""
         if self._clock() < self._next_attempt:
             return
         learner = next((member for member in members if member.learner), None)

@@ -1,4 +1,4 @@
-"""Secrets in openshift-etcd with etcd's certificates, as maintained by its operator."""
+"""The Secrets in openshift-etcd that hold etcd's certificates, as its operator maintains them."""
 
 from __future__ import annotations
 
@@ -19,18 +19,18 @@ ALL_CERTIFICATES = "etcd-all-certs"
 
 
 class Keyring:
-    """Secrets ``etcd-KIND-NODE``, and their copies in ``etcd-all-certs``, which is what hosts get."""
+    """The ``etcd-KIND-NODE`` Secrets and their copies in ``etcd-all-certs``, which is what hosts receive."""
 
     def __init__(self, objects: ObjectStore, authority: Authority) -> None:
         self._objects, self._authority = objects, authority
 
     @property
     def bundle(self) -> bytes:
-        """CA certificates trusted by etcd, as PEM."""
+        """The CA certificates that etcd trusts, as PEM."""
         return self._authority.pem
 
     def list_missing(self, nodes: Sequence[Node]) -> list[tuple[Node, str]]:
-        """Nodes and kinds without a secret."""
+        """Return each node and certificate kind that has no Secret."""
         known = set(self._objects.names(SECRETS))
         return [(node, kind) for node in nodes for kind in KINDS if _name(kind, node) not in known]
 
@@ -57,7 +57,7 @@ class Keyring:
         apply_fields(self._objects, SECRETS, ALL_CERTIFICATES, NAMESPACE, data=data)
 
     def pairs(self, node: Node) -> dict[str, Pair]:
-        """The certificates that an installer writes on the node, by kind."""
+        """Return the certificates that an installer writes on the node, by kind."""
         data = self._read_collected()
         return {
             kind: Pair(*(base64.b64decode(data[f"{_name(kind, node)}.{part}"]) for part in ("crt", "key")))
@@ -66,7 +66,7 @@ class Keyring:
         }
 
     def describe_collected(self) -> tuple[list[str], str]:
-        """The names of the nodes in ``etcd-all-certs``, and a digest of it."""
+        """Return the names of the nodes in ``etcd-all-certs``, and a digest of its content."""
         data = self._read_collected()
         peers = (key for key in data if key.startswith("etcd-peer-") and key.endswith(".crt"))
         names = sorted(key.removeprefix("etcd-peer-").removesuffix(".crt") for key in peers)
@@ -78,14 +78,17 @@ class Keyring:
 
 
 class CertificateSigner:
-    """Issues missing certificates, but none during a rollout unless a node has come or gone."""
+    """Issues missing certificates. During a rollout it does so only if a node was added or removed."""
 
     def __init__(self, keyring: Keyring, pace: Pace, clock: Clock) -> None:
         self._keyring, self._pace, self._clock = keyring, pace, clock
         self._due: float | None = None
 
     def step(self, nodes: Sequence[Node], *, rollout_done: bool) -> None:
-        """Issue one secret at a time; ``etcd-all-certs`` follows the last, and causes a revision."""
+        """Issue one Secret at a time.
+
+        After the last one, update ``etcd-all-certs``, which causes a new revision.
+        """
         collected_nodes, _ = self._keyring.describe_collected()
         nodes_changed = collected_nodes != sorted(node.name for node in nodes)
         if not nodes_changed and not rollout_done:
