@@ -78,7 +78,7 @@ def collect(get_list: GetList, get: Get) -> ApiFacts:
             failures.append(exc)
             why = "not readable with this login" if isinstance(exc, Forbidden) else clean(exc.message, 200)
             if isinstance(exc, Forbidden) and exc.right:
-                why += f", which lacks the right “{clean(exc.right)}”"
+                why += f", which lacks the permission “{clean(exc.right)}”"
             missing.append(f"{what}: {why.rstrip('.')}.")
             return None
 
@@ -134,7 +134,7 @@ def _add_machines(nodes: Iterable[NodeFacts], machine_objects: Sequence[Any]) ->
 
 
 def _parse_node_statuses(etcd: Any, latest: int) -> tuple[tuple[str, ...], str]:
-    """The nodes that are not at the latest revision, and the one of them that is being updated."""
+    """Return the nodes that are not at the latest revision, and which of them is being updated."""
     statuses = dicts_at(etcd, "status", "nodeStatuses")
     behind = [status for status in statuses if count_at(status, "currentRevision") != latest]
     installing = next((status for status in behind if count_at(status, "targetRevision")), {})
@@ -142,7 +142,7 @@ def _parse_node_statuses(etcd: Any, latest: int) -> tuple[tuple[str, ...], str]:
 
 
 def _known(get_list: GetList, path: str, query: Sequence[tuple[str, str]] = ()) -> Iterable[Any]:
-    """Items of a list; empty if the cluster does not have this resource type."""
+    """Return the items of a list, or nothing if the cluster does not have this resource type."""
     try:
         return get_list(path, query)
     except NotFound:
@@ -168,7 +168,7 @@ def parse_conditions(resource: Any) -> tuple[Condition, ...]:
 
 
 def operator_word(conditions: Sequence[Condition]) -> OperatorWord | None:
-    """Member counts in the message of EtcdMembersAvailable; None if it has none."""
+    """Parse the member counts in the message of EtcdMembersAvailable. Return None if it has none."""
     condition = next((c for c in conditions if c.type == "EtcdMembersAvailable"), None)
     if condition is None:
         return None
@@ -182,7 +182,7 @@ def operator_word(conditions: Sequence[Condition]) -> OperatorWord | None:
 
 
 def parse_nodes(items: Iterable[Any]) -> tuple[NodeFacts, ...]:
-    """Nodes that run etcd, by name: masters, and the arbiter in clusters with two of them."""
+    """Return the nodes that run etcd, sorted by name: the control plane nodes and any arbiter."""
     found = []
     for node in _items(items):
         meta = dict_at(node, "metadata")
@@ -193,7 +193,7 @@ def parse_nodes(items: Iterable[Any]) -> tuple[NodeFacts, ...]:
 
 
 def _by_role(items: Iterable[Any]) -> tuple[tuple[NodeFacts, ...], tuple[NodeFacts, ...]]:
-    """Control plane nodes, and all others."""
+    """Return the control plane nodes, and all other nodes."""
     items = list(_items(items))
     nodes = parse_nodes(items)
     names = {node.name for node in nodes}
@@ -202,7 +202,7 @@ def _by_role(items: Iterable[Any]) -> tuple[tuple[NodeFacts, ...], tuple[NodeFac
 
 
 def parse_pods(items: Iterable[Any]) -> tuple[PodFacts, ...]:
-    """etcd pods by node, without guard, installer and pruner pods."""
+    """Return the etcd pods sorted by node, without guard, installer and pruner pods."""
     pods = []
     for pod in _items(items):
         meta = dict_at(pod, "metadata")
@@ -216,7 +216,7 @@ def parse_pods(items: Iterable[Any]) -> tuple[PodFacts, ...]:
 
 
 def parse_version(resource: Any) -> tuple[str, str]:
-    """Version and ID of the cluster. During an update this is the desired version."""
+    """Return the version and the ID of the cluster. During an update this is the desired version."""
     told = cluster_version.parse(resource)
     return told.version, told.cluster_id
 
@@ -226,31 +226,31 @@ def _cluster_version(resource: Any) -> tuple[str, str, bool, float | None]:
 
 
 def parse_updating(resource: Any) -> bool:
-    """Whether an OpenShift update is in progress, by the newest entry of the history."""
+    """Return whether an OpenShift update is in progress, according to the newest history entry."""
     newest = next(iter(dicts_at(_status(resource), "history")), {})
     return newest.get("state") == "Partial"
 
 
 def parse_installed(resource: Any) -> float | None:
-    """End of the installation in epoch seconds: the oldest completed entry of the history."""
+    """Return when the installation finished (the oldest completed history entry), in epoch seconds."""
     history = dicts_at(_status(resource), "history")
     ends = [moment(entry.get("completionTime")) for entry in history if entry.get("state") == "Completed"]
     return min((end for end in ends if end is not None), default=None)
 
 
 def parse_replicas(etcd: Any) -> int:
-    """Number of control plane nodes that the etcd operator expects; 0 if unknown."""
+    """Return the number of control plane nodes that the etcd operator expects, or 0 if unknown."""
     observed = dict_at(etcd, "spec", "observedConfig")
     return count_at(observed, "controlPlane", "replicas")
 
 
 def parse_topology(infrastructure: Any) -> str:
-    """HighlyAvailable, SingleReplica, DualReplica, HighlyAvailableArbiter or External."""
+    """Return HighlyAvailable, SingleReplica, DualReplica, HighlyAvailableArbiter or External."""
     return text_at(_status(infrastructure), "controlPlaneTopology")
 
 
 def _get_optional(get: Get, path: str) -> Mapping[str, Any]:
-    """Empty on a platform without this object, and without permission to read it."""
+    """Return the object, or an empty one if the platform lacks it or it cannot be read."""
     try:
         return dict_at(get(path))
     except EtcdTuiError:
@@ -258,7 +258,7 @@ def _get_optional(get: Get, path: str) -> Mapping[str, Any]:
 
 
 def parse_operators(items: Iterable[Any]) -> tuple[OperatorFacts, ...]:
-    """Cluster operators by name with their three conditions; the message belongs to the most serious one."""
+    """Return the cluster operators sorted by name, each with the message of its most serious condition."""
     operators = []
     for item in _items(items):
         name = text_at(item, "metadata", "name")
@@ -267,14 +267,19 @@ def parse_operators(items: Iterable[Any]) -> tuple[OperatorFacts, ...]:
         conditions = {c.type: c for c in parse_conditions(item)}
         holds = {kind for kind, c in conditions.items() if c.status == "True"}
         available, progressing, degraded = "Available" in holds, "Progressing" in holds, "Degraded" in holds
-        worst = "Degraded" if degraded else "Available" if not available else "Progressing"
+        if degraded:
+            worst = "Degraded"
+        elif not available:
+            worst = "Available"
+        else:
+            worst = "Progressing"
         message = conditions[worst].message if worst in conditions else ""
         operators.append(OperatorFacts(name, available, progressing, degraded, message))
     return tuple(sorted(operators, key=lambda o: o.name))
 
 
 def parse_pools(items: Iterable[Any]) -> tuple[PoolFacts, ...]:
-    """Machine config pools of the nodes that run etcd, by name."""
+    """Return the machine config pools of the nodes that run etcd, sorted by name."""
     pools = []
     for pool in _items(items):
         name, status = text_at(pool, "metadata", "name"), _status(pool)
@@ -294,7 +299,7 @@ def parse_pools(items: Iterable[Any]) -> tuple[PoolFacts, ...]:
 
 
 def _has_new_configuration(pool: Mapping[str, Any]) -> bool:
-    """Whether the pool's desired configuration is newer than the one in its status.
+    """Return whether the pool's desired configuration is newer than the one in its status.
 
     The status is updated within seconds, but can take minutes if its
     controller is itself moved to another node.
@@ -312,8 +317,12 @@ def _node(node: Mapping[str, Any], name: str) -> NodeFacts:
     reason = ""
     if ready is None or ready.status != "True":
         taints = [text_at(t, "key") for t in dicts_at(spec, "taints")]
-        reason = (ready.reason or ready.message) if ready else "not reported"
-        reason = "unreachable" if "node.kubernetes.io/unreachable" in taints else reason
+        if "node.kubernetes.io/unreachable" in taints:
+            reason = "unreachable"
+        elif ready:
+            reason = ready.reason or ready.message
+        else:
+            reason = "not reported"
     return NodeFacts(
         name,
         address,
@@ -331,7 +340,7 @@ def has_disk_pressure(node: Mapping[str, Any]) -> bool:
 
 
 def _update(annotations: Mapping[str, Any]) -> NodeUpdate:
-    """Update state of a node, from the annotations of the machine-config operator."""
+    """Parse the update state of a node from the annotations of the machine-config operator."""
     current, desired, state, drain = (
         text_at(annotations, f"{_MACHINE_CONFIG}/{key}")
         for key in ("currentConfig", "desiredConfig", "state", "desiredDrain")
@@ -373,11 +382,11 @@ def _join_commands(spec: Mapping[str, Any]) -> str:
 
 
 def _items(value: Any) -> list[Mapping[str, Any]]:
-    """The items of a list, or of a complete list object."""
+    """Return the items of a plain list or of a Kubernetes list object."""
     return dicts_at(value, "items") or dicts_at(value)
 
 
 def _status(resource: Any) -> Mapping[str, Any]:
     if not isinstance(resource, dict):
-        raise UnexpectedOutput("The API sent an unexpected answer instead of an object.")
+        raise UnexpectedOutput("The API sent an unexpected response instead of an object.")
     return dict_at(resource, "status")

@@ -12,13 +12,13 @@ _READY = script("restore/api_ready")
 
 
 def ready_script(layout: Layout) -> tuple[str, ...]:
-    """Script that checks it. Changes nothing."""
+    """Return the command that checks whether the API server is ready. It changes nothing."""
     config = f"{layout.at(layout.resources)}/{_KUBECONFIG}"
     return (*layout.sudo, "sh", "-c", _READY, "etcdtui-api-ready", config)
 
 
 def parse_ready(status: int, said: str) -> tuple[bool | None, str]:
-    """Whether the API server is ready (None if it could not be checked there), and its response."""
+    """Return whether the API server is ready (None if it could not be checked there), and its response."""
     lines = [line for line in said.splitlines() if line.strip()]
     if status == 0 and lines == [_NOT_ASKED]:
         return None, ""

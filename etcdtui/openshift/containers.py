@@ -1,6 +1,6 @@
-"""Running containers of a host, and which of them belong to other pods than the control plane's. Pure.
+"""Parses a host's running containers, and finds those that do not belong to the control plane. No I/O.
 
-A name does not identify a container: a hosted control plane has ``etcd`` and ``kube-apiserver`` as well.
+A name does not identify a container: a hosted control plane also has ``etcd`` and ``kube-apiserver``.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ def parse_containers(lines: Iterable[str]) -> tuple[RunningContainer, ...]:
 
 
 def list_foreign_pods(containers: Iterable[RunningContainer], names: Collection[str]) -> list[str]:
-    """``namespace/pod`` of each pod outside the control plane that has a container with one of ``names``."""
+    """Return ``namespace/pod`` for each pod outside the control plane with a container in ``names``."""
     pods = {
         clean(f"{container.namespace}/{container.pod}", 320)
         for container in containers

@@ -1,4 +1,4 @@
-"""Certificate signing requests of kubelets, and whether they may be approved. Pure.
+"""Certificate signing requests of kubelets, and whether they may be approved. No I/O.
 
 An approval admits a machine to the cluster, so everything must match: signer, requestor, name, usages and
 addresses. Requests that do not match are reported and left to the user and ``oc``.
@@ -29,14 +29,14 @@ V1BETA1 = "/apis/certificates.k8s.io/v1beta1/certificatesigningrequests"
 CLIENT = "kubernetes.io/kube-apiserver-client-kubelet"
 SERVING = "kubernetes.io/kubelet-serving"
 BOOTSTRAPPER = "system:serviceaccount:openshift-machine-config-operator:node-bootstrapper"
-YOUNG = 600.0  # seconds
+YOUNG = 600.0  # new workers' requests are approved within this time
 
 _NODE, _NODES = "system:node:", "system:nodes"
 _USAGES = {CLIENT: "client auth", SERVING: "server auth"}
 _HARMLESS = frozenset({"digital signature", "key encipherment"})
 _WANTS = {
-    CLIENT: "the certificate with which a kubelet logs in to the API",
-    SERVING: "the certificate with which a kubelet answers the API",
+    CLIENT: "a kubelet client certificate",
+    SERVING: "a kubelet serving certificate",
 }
 
 
@@ -52,7 +52,8 @@ class CsrState(StrEnum):
 class CertificateRequest:
     """A certificate signing request. ``subject`` and ``names`` belong to the requested certificate.
 
-    ``lifetime``: seconds, None for the signer's default. ``unreadable``: why the request could not be parsed.
+    ``lifetime`` is in seconds, or None for the signer's default. ``parse_error`` says why the request could
+    not be parsed.
     """
 
     name: str
@@ -82,16 +83,15 @@ class CertificateRequest:
         return f"{which} certificate of {clean(self.node)}, requested by {who}"
 
     def sentence(self, now: float) -> str:
-        """Full description of the request."""
-        wants = _WANTS.get(self.signer, f"a certificate of {clean(self.signer) or 'no signer'}")
-        whom = (
-            f" for {clean(self.node)}"
-            if self.node
-            else f" for “{clean(self.subject)}”"
-            if self.subject
-            else ""
-        )
-        valid = f", valid {age(self.lifetime)}" if self.lifetime else ""
+        """Return a full description of the request."""
+        wants = _WANTS.get(self.signer, f"a certificate from {clean(self.signer) or 'no signer'}")
+        if self.node:
+            whom = f" for {clean(self.node)}"
+        elif self.subject:
+            whom = f" for “{clean(self.subject)}”"
+        else:
+            whom = ""
+        valid = f", valid for {age(self.lifetime)}" if self.lifetime else ""
         old = f", {age(now - self.created)} ago" if self.created is not None else ""
         shown = f", with the names {listed([clean(n) for n in self.names])}" if self.names else ""
         asks = f"{clean(self.name)}: {clean(self.requestor)} requests {wants}{whom}"
@@ -99,7 +99,7 @@ class CertificateRequest:
 
 
 def parse(document: Mapping[str, Any]) -> CertificateRequest | None:
-    """Parse a request; None for other objects."""
+    """Parse a certificate signing request. Return None for an object without a name."""
     meta, spec, status = (dict_at(document, key) for key in ("metadata", "spec", "status"))
     name = text_at(meta, "name")
     if not name:
@@ -129,15 +129,16 @@ def parse(document: Mapping[str, Any]) -> CertificateRequest | None:
 
 
 def parse_all(items: Iterable[Any]) -> tuple[CertificateRequest, ...]:
-    """Requests by age, oldest first; a node's client request comes before its serving request."""
+    """Parse requests and sort them oldest first. A node's client request comes before its serving request."""
     found = [r for item in items if isinstance(item, dict) and (r := parse(item))]
     return tuple(sorted(found, key=lambda r: (r.created or 0.0, r.signer != CLIENT, r.name)))
 
 
 def pending_count(get_list: Callable[[str], Iterable[Any]], facts: ApiFacts, now: float) -> int:
-    """Number of pending kubelet requests; 0 if the API or the permissions do not show them.
+    """Count the pending kubelet requests. Return 0 if the API or the permissions do not show them.
 
-    Young ones count only if they may be a control plane node's: new workers' are approved within minutes.
+    A recent request counts only if it may come from a control plane node, because those of new workers are
+    approved within minutes.
     """
     own = {f"{_NODE}{node.name}" for node in facts.nodes}
     complete = sum(node.ready for node in facts.nodes) >= max(facts.replicas, len(facts.nodes))
@@ -159,15 +160,15 @@ def pending_count(get_list: Callable[[str], Iterable[Any]], facts: ApiFacts, now
 
 
 def may_approve(request: CertificateRequest, awaited: Mapping[str, Collection[str]]) -> CheckResult:
-    """Whether a request may be approved.
+    """Check whether a request may be approved.
 
-    ``awaited``: nodes that are expected to join, with the known names and addresses of their Machine or Node.
-    Without any, a serving certificate may only contain the node name.
+    ``expected_nodes`` maps the nodes that are expected to join to the known names and addresses of their
+    Machine or Node. If none are known, a serving certificate may contain only the node name.
     """
     wrong = _wrong(request, awaited)
     if wrong:
-        return CheckResult(False, f"{clean(request.name)} is not approved here: {wrong}")
-    which = "first or next client" if request.signer == CLIENT else "serving"
+        return CheckResult(False, f"etcdtui will not approve {clean(request.name)}: {wrong}")
+    which = "initial or renewed client" if request.signer == CLIENT else "serving"
     who = "its bootstrapper" if request.requestor == BOOTSTRAPPER else "itself"
     return CheckResult(
         True,
@@ -177,14 +178,15 @@ def may_approve(request: CertificateRequest, awaited: Mapping[str, Collection[st
 
 
 def approval_path(path: str, name: str) -> str:
-    """``path``: V1 or V1BETA1."""
+    """Return the path of a request's approval subresource. ``path`` is ``V1_PATH`` or ``V1BETA1_PATH``."""
     return f"{path}/{name}/approval"
 
 
 def approval(document: Mapping[str, Any], now: float, who: str) -> dict[str, Any]:
-    """The object with an added approval, for its ``approval`` subresource. ``now``: epoch seconds.
+    """Return the object with an added approval, for its ``approval`` subresource. ``now`` is in epoch
+    seconds.
 
-    It keeps its resourceVersion, so a request that has changed meanwhile is not approved.
+    The object keeps its resourceVersion, so a request that has changed in the meantime is not approved.
     """
     body = copy.deepcopy(dict(document))
     status = dict(dict_at(body, "status"))
@@ -200,12 +202,12 @@ def approval(document: Mapping[str, Any], now: float, who: str) -> dict[str, Any
 
 
 def _wrong(request: CertificateRequest, awaited: Mapping[str, Collection[str]]) -> str:
-    """The most serious reason against an approval; empty if there is none."""
+    """Return the most serious reason against an approval, or "" if there is none."""
     node, signer = clean(request.node), request.signer
     if request.state is not CsrState.PENDING:
-        return f"it is {request.state} already."
+        return f"it is already {request.state}."
     if signer not in _USAGES:
-        return f"its signer is {clean(signer) or 'none'}, not one for kubelets."
+        return f"its signer is {clean(signer) or 'none'}, not a kubelet signer."
     if request.unreadable:
         return f"it cannot be parsed ({request.unreadable})."
     if not node:
@@ -222,7 +224,7 @@ def _wrong(request: CertificateRequest, awaited: Mapping[str, Collection[str]]) 
         return f"the node {node} is not expected; expected: {there}."
     if request.organizations != (_NODES,):
         groups = listed([clean(o) for o in request.organizations]) or "none"
-        return f"it requests other groups than {_NODES}: {groups}."
+        return f"it requests groups other than {_NODES}: {groups}."
     if _USAGES[signer] not in request.usages or set(request.usages) - _HARMLESS - {_USAGES[signer]}:
         usages = listed([clean(u) for u in request.usages]) or "none"
         return f"its usages are {usages}, not only {_USAGES[signer]}."
@@ -233,7 +235,7 @@ def _wrong_names(request: CertificateRequest, known: Collection[str]) -> str:
     node = clean(request.node)
     if request.signer == CLIENT:
         if request.names:
-            return f"a client certificate must not name hosts, it names {_shown(request.names)}."
+            return f"a client certificate must not name hosts, but it names {_shown(request.names)}."
         return ""
     if not request.names:
         return f"it names neither {node} nor one of its addresses."
@@ -266,7 +268,7 @@ def _read(request: str) -> _Asked:
         asked = x509.load_pem_x509_csr(base64.b64decode(request, validate=True))
         # The signature proves that the requestor has the private key.
         if not asked.is_signature_valid:
-            raise ValueError("its signature is not its own key's")
+            raise ValueError("its signature does not match its key")
         try:
             alternative = asked.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
             names = [

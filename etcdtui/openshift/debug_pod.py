@@ -19,14 +19,15 @@ NAMESPACES = ("default", "openshift-etcd")
 to the operator and is privileged."""
 
 LABEL, MANAGER = "app.kubernetes.io/managed-by", "etcdtui"
-OWNER = "etcdtui.io/made-by"  # annotation: user, machine and process that created it
+OWNER = "etcdtui.io/made-by"  # the user, machine and process that created the pod
 CONTAINER = "host"
-LONGEST = 6 * 3600  # maximum lifetime in seconds
-SILENCE = 300  # seconds without a keep-alive after which it ends, unless a job is running on the host
+LONGEST = 6 * 3600
+# seconds without a keep-alive after which the pod exits, unless a job is running on the host
+SILENCE = 300
 ALIVE = "/tmp/etcdtui-alive"
 ON_HOST = ("chroot", "/host")  # prefix of commands that run on the host itself
 
-# busy FOLDER: whether a job in this folder is running.
+# busy DIRECTORY: whether a job in this directory is running.
 _BUSY = """
 busy() {
   for j in "$1"/*/; do
@@ -36,8 +37,8 @@ busy() {
 }
 """
 
-# Arguments: SECONDS JOBS. Ends after that many seconds without a keep-alive, unless a job is running: as a
-# process of the pod it would end too.
+# Arguments: SECONDS JOBS. Exits after that many seconds without a keep-alive, unless a job is running: the
+# job is a process of the pod and would be killed with it.
 _LIVE = f"""{_BUSY}
 : >{ALIVE}
 trap 'exit 0' TERM INT
@@ -46,32 +47,34 @@ while [ $(($(date +%s) - $(stat -c %Y {ALIVE}))) -lt "$1" ] || busy "$2"; do sle
 
 
 def namespaces(current: str) -> tuple[str, ...]:
-    """Namespaces in the order of attempts: the current one may belong to an application, so it comes last."""
+    """Return the namespaces to try, in order. The current one may belong to an application, so it is last."""
     return tuple(dict.fromkeys((*NAMESPACES, *filter(None, (current,)))))
 
 
 def pods(namespace: str) -> str:
-    """API path of the pods in a namespace."""
+    """Return the API path of the pods in a namespace."""
     return f"/api/v1/namespaces/{namespace}/pods"
 
 
 def typed(node: str) -> tuple[str, ...]:
-    """The equivalent command for users."""
+    """Return the equivalent command that a user would type."""
     return ("oc", "debug", f"node/{node}")
 
 
 def image_of(pod: Mapping[str, Any]) -> str:
-    """Image of the etcdctl container in the etcd pod. Raises UnexpectedOutput."""
+    """Return the image of the etcdctl container in the etcd pod. Raises UnexpectedOutput."""
     containers = (pod.get("spec") or {}).get("containers") or []
     for container in containers:
         if container.get("name") in (etcd_pod.CONTAINER, "etcd") and container.get("image"):
             return str(container["image"])
-    raise UnexpectedOutput("No debug pod can be made: the etcd pod names no image for it.")
+    raise UnexpectedOutput("Cannot create a debug pod: the etcd pod specifies no image to use.")
 
 
 def manifest(node: str, image: str, jobs: str, owner: str, mark: str) -> dict[str, Any]:
-    """Pod manifest for ``node``. ``jobs``: etcdtui's job folder on the
-    host, ``mark``: makes the name unique."""
+    """Return the manifest of a debug pod on ``node``.
+
+    ``jobs_directory`` is etcdtui's job directory on the host, and ``suffix`` makes the name unique.
+    """
     name = re.sub(r"[^a-z0-9-]", "-", node.lower())[:40].strip("-")
     return {
         "apiVersion": "v1",
@@ -111,25 +114,27 @@ def manifest(node: str, image: str, jobs: str, owner: str, mark: str) -> dict[st
 
 
 def find_unmet_selectors(pod: Mapping[str, Any], node: Mapping[str, Any]) -> list[str]:
-    """Labels that admission added to the pod's node selector, and the node lacks: its kubelet refuses."""
+    """Return the labels that admission added to the pod's node selector and that the node lacks.
+
+    The node's kubelet rejects a pod with such a selector.
+    """
     labels = (node.get("metadata") or {}).get("labels") or {}
     selector = (pod.get("spec") or {}).get("nodeSelector") or {}
     return [f"{key}={value}" for key, value in selector.items() if labels.get(key) != value]
 
 
 def jobs_of(pod: Mapping[str, Any]) -> str:
-    """Job folder on the host, from the command of a debug pod."""
+    """Return the job directory on the host, taken from the command of a debug pod."""
     return str(pod["spec"]["containers"][0]["command"][-1]).removeprefix("/host")
 
 
 def is_busy(jobs: str) -> tuple[str, ...]:
-    """Command for a debug pod; its exit code tells whether a job in the
-    folder ``jobs`` is running on the host."""
+    """Return a command for a debug pod whose exit code tells whether a job is running on the host."""
     return ("sh", "-c", f'{_BUSY}busy "$1"', "etcdtui-busy", f"/host{jobs}")
 
 
 def list_rights(namespace: str) -> tuple[Right, ...]:
-    """What a debug pod in a namespace needs."""
+    """Return the permissions that a debug pod in a namespace needs."""
     return (
         Right("create", "pods", namespace=namespace),
         Right("delete", "pods", namespace=namespace),
@@ -139,7 +144,7 @@ def list_rights(namespace: str) -> tuple[Right, ...]:
 
 
 def reviews(namespace: str) -> dict[str, dict[str, Any]]:
-    """Access reviews for these rights, by their short names, for example: create pods/exec."""
+    """Return an access review for each required permission, keyed by a name like "create pods/exec"."""
     return {
         f"{right.verb} {right.resource}/{right.subresource or right.name}".rstrip("/"): right.review
         for right in list_rights(namespace)
@@ -147,7 +152,7 @@ def reviews(namespace: str) -> dict[str, dict[str, Any]]:
 
 
 def trouble(pod: Mapping[str, Any]) -> str:
-    """Most specific reason why a pod does not run; empty if there is no problem."""
+    """Return the most specific reason why a pod is not running, or "" if there is no problem."""
     status = pod.get("status") or {}
     if status.get("phase") in ("Failed", "Succeeded"):
         return str(status.get("message") or status.get("reason") or "it has ended")

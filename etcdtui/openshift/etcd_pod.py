@@ -1,5 +1,8 @@
-"""The etcd pod on a node as an access path: its etcdctl container has the client, the certificates and etcd's
-data, and shares network and host name with the node."""
+"""Access to a node through its etcd pod.
+
+The pod's etcdctl container has the client, the certificates and etcd's data, and shares its network and host
+name with the node.
+"""
 
 from __future__ import annotations
 
@@ -11,42 +14,40 @@ from etcdtui.openshift.paths import Layout
 
 NAMESPACE = "openshift-etcd"
 CONTAINER = "etcdctl"
-RESTORE_CONTAINER = "etcd"  # the pod of a restore has no etcdctl container; this one has the same contents
+# The restore pod has no etcdctl container, but this one has the same contents.
+RESTORE_CONTAINER = "etcd"
 _CERTIFICATES = "/etc/kubernetes/static-pod-certs"
-_ABSENT = "/nonexistent"  # exists only on the host
+_ABSENT = "/nonexistent"  # stands for paths that exist only on the host
 
 
 def pod_on(node: str) -> str:
-    """Name of the etcd pod on ``node``."""
+    """Return the name of the etcd pod on ``node``."""
     return f"etcd-{node}"
 
 
 def exec_words(pod: str) -> tuple[str, ...]:
-    """Command prefix that runs a command in this pod."""
+    """Return the command prefix that runs a command in this pod."""
     return ("oc", "exec", "-i", "-n", NAMESPACE, pod, "-c", CONTAINER, "--")
 
 
 def is_exec(words: Sequence[str]) -> bool:
-    """Whether a command starts with the prefix from ``exec_words``."""
-    return tuple(words[:5]) == ("oc", "exec", "-i", "-n", NAMESPACE) and tuple(words[6:9]) == (
-        "-c",
-        CONTAINER,
-        "--",
-    )
+    """Return whether a command starts with the prefix from ``build_exec_prefix``."""
+    before_pod, after_pod = tuple(words[:5]), tuple(words[6:9])
+    return before_pod == ("oc", "exec", "-i", "-n", NAMESPACE) and after_pod == ("-c", CONTAINER, "--")
 
 
 def entered(words: Sequence[str]) -> str:
-    """Command that opens a shell in the container of ``exec_words``."""
+    """Return the command that opens a shell in the container that an exec prefix refers to."""
     return f"oc rsh -n {NAMESPACE} -c {CONTAINER} {words[5]}"
 
 
 def of_pod(facts: HostFacts) -> HostFacts:
-    """Facts without those that are misleading in a pod, which has few of the host's disks and files."""
+    """Remove the facts that are misleading in a pod, which sees few of the host's disks and files."""
     return replace(facts, backup_directory="", searched=(), backup_disk=None, whole=False)
 
 
 def inside(pod: str) -> Layout:
-    """Paths inside the pod, for the scripts that read a host's state."""
+    """Return the paths inside the pod, for the scripts that read a host's state."""
     return Layout(
         etcd_scripts=f"{_CERTIFICATES}/configmaps/etcd-scripts",
         pod_certificates=_CERTIFICATES,

@@ -1,4 +1,7 @@
-"""Values in the JSON of Kubernetes objects, by a path of keys. Null, missing and invalid ones are empty."""
+"""Reads values from the JSON of Kubernetes objects by a path of keys.
+
+A null, missing or invalid value is returned as an empty one.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,8 @@ def value_at(value: Any, *path: str) -> Any:
 
 
 def dict_at(value: Any, *path: str) -> Mapping[str, Any]:
-    return found if isinstance(found := value_at(value, *path), dict) else {}
+    found = value_at(value, *path)
+    return found if isinstance(found, dict) else {}
 
 
 def dicts_at(value: Any, *path: str) -> list[Mapping[str, Any]]:
@@ -23,15 +27,17 @@ def dicts_at(value: Any, *path: str) -> list[Mapping[str, Any]]:
 
 
 def text_at(value: Any, *path: str) -> str:
-    return found if isinstance(found := value_at(value, *path), str) else ""
+    found = value_at(value, *path)
+    return found if isinstance(found, str) else ""
 
 
 def count_at(value: Any, *path: str) -> int:
-    return max(0, found) if type(found := value_at(value, *path)) is int else 0
+    found = value_at(value, *path)
+    return max(0, found) if type(found) is int else 0
 
 
 def moment(value: Any) -> float | None:
-    """An RFC 3339 time in epoch seconds; None if invalid."""
+    """Parse an RFC 3339 time into epoch seconds. Return None if it is invalid."""
     if not isinstance(value, str) or len(value) > 40:
         return None
     try:

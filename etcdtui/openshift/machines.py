@@ -1,4 +1,4 @@
-"""Machines of OpenShift's Machine API, and the manifest of a replacement. Pure."""
+"""Machines of OpenShift's Machine API, and the manifest of a replacement. No I/O."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _ROLE = "machine.openshift.io/cluster-api-machine-role"
 _CONTROL = ("master", "arbiter")  # their hosts run etcd
 OF_CONTROL_PLANE = (("labelSelector", f"{_ROLE} in ({','.join(_CONTROL)})"),)
 """Query for control plane machines only: there may be hundreds of others."""
-_KEPT = ("namespace", "labels")  # kept metadata; everything else belongs to the old object or host
+_KEPT = ("namespace", "labels")  # everything else belongs to the old object or host
 _NAMES = frozenset({"Hostname", "InternalDNS", "ExternalDNS"})
 
 
@@ -37,10 +37,10 @@ class Phase(StrEnum):
 
 
 _PHASES = {
-    Phase.NONE: "waits for the Machine API",
+    Phase.NONE: "is waiting for the Machine API",
     Phase.PROVISIONING: "is being created by its provider",
-    Phase.PROVISIONED: "is created, but not a node yet: it boots, or its certificate requests are pending",
-    Phase.RUNNING: "runs",
+    Phase.PROVISIONED: "exists but is not a node yet: it is booting, or its certificate requests are pending",
+    Phase.RUNNING: "is running",
     Phase.DELETING: "is being deleted",
     Phase.FAILED: "failed",
 }
@@ -64,13 +64,13 @@ class Machine:
 
     @property
     def sentence(self) -> str:
-        """State of the machine in a sentence."""
+        """The state of the machine as a sentence."""
         phase = Phase.DELETING if self.deleting else self.phase
         text = f"The machine {clean(self.name)} {_PHASES.get(phase, 'is in an unknown phase')}"
         if phase is Phase.RUNNING and self.node:
             text += f" as node {clean(self.node)}"
         if self.deleting and self.hooks:
-            text += f"; {listed([clean(h) for h in self.hooks])} still delays the deletion"
+            text += f"; the deletion is still held up by {listed([clean(h) for h in self.hooks])}"
         if self.instance and (phase is not Phase.RUNNING or self.instance.lower() != "running"):
             text += f"; its instance is {clean(self.instance)}"
         return f"{text}: {clean(self.trouble, 200)}." if self.trouble else f"{text}."
@@ -87,7 +87,7 @@ class MachineSet:
 
 
 def parse_machine(document: Mapping[str, Any]) -> Machine | None:
-    """Parse a Machine; None for other objects."""
+    """Parse a Machine. Return None for an object without a name."""
     meta, spec, status = (dict_at(document, key) for key in ("metadata", "spec", "status"))
     name = text_at(meta, "name")
     if not name:
@@ -112,25 +112,25 @@ def parse_machine(document: Mapping[str, Any]) -> Machine | None:
 
 
 def read_instance_state(document: Mapping[str, Any]) -> str:
-    """The state of a Machine's instance in its provider's words; empty if it reports none."""
+    """Return the state of a Machine's instance as its provider reports it, or "" if it reports none."""
     status = dict_at(document, "status", "providerStatus")
     annotated = text_at(document, "metadata", "annotations", "machine.openshift.io/instance-state")
     return text_at(status, "instanceState") or text_at(status, "vmState") or annotated
 
 
 def in_control_plane(document: Mapping[str, Any]) -> bool:
-    """Whether the Machine's host runs etcd, by its role."""
+    """Return whether the Machine's host runs etcd, judging by its role."""
     return dict_at(document, "metadata", "labels").get(_ROLE) in _CONTROL
 
 
 def leaving(machines: Iterable[Mapping[str, Any]]) -> frozenset[str]:
-    """Nodes whose Machine is being deleted."""
+    """Return the nodes whose Machine is being deleted."""
     found = (parse_machine(one) for one in machines)
     return frozenset(one.node for one in found if one is not None and one.deleting and one.node)
 
 
 def parse_machine_set(document: Mapping[str, Any]) -> MachineSet | None:
-    """Parse a ControlPlaneMachineSet; None for other objects."""
+    """Parse a ControlPlaneMachineSet. Return None for an object without a name."""
     name = text_at(document, "metadata", "name")
     if not name:
         return None
@@ -139,14 +139,14 @@ def parse_machine_set(document: Mapping[str, Any]) -> MachineSet | None:
 
 
 def set_active(machine_sets: Iterable[Mapping[str, Any]]) -> bool:
-    """Whether an active control plane machine set exists. It replaces each deleted machine."""
+    """Return whether an active control plane machine set exists. It replaces each deleted machine."""
     return any(found.active for one in machine_sets if (found := parse_machine_set(one)))
 
 
 def of_node(machines: Iterable[Mapping[str, Any]], node: str) -> Mapping[str, Any] | None:
-    """The Machine of a node: by its reference, or by its host names if the node is deleted.
+    """Find the Machine of a node by its node reference, or by its host names if the node is deleted.
 
-    None if there is none, or if several match.
+    Returns None if there is none, or if several match.
     """
     candidates = [(one, parsed) for one in machines if (parsed := parse_machine(one))]
     by_reference = [one for one, parsed in candidates if node and parsed.node == node]
@@ -156,7 +156,7 @@ def of_node(machines: Iterable[Mapping[str, Any]], node: str) -> Mapping[str, An
 
 
 def is_bare_metal(machine: Mapping[str, Any]) -> bool:
-    """Whether a host must be registered by hand before a new Machine of this kind can use it."""
+    """Return whether a host must be registered by hand before a new Machine of this kind can use it."""
     value = dict_at(machine, "spec", "providerSpec", "value")
     return text_at(value, "kind") == "BareMetalMachineProviderSpec"
 
@@ -166,7 +166,7 @@ def path(name: str) -> str:
 
 
 def successor(old: Mapping[str, Any], names: Collection[str]) -> dict[str, Any]:
-    """Manifest of a Machine that replaces ``old``, with the next free number among ``names``.
+    """Return the manifest of a Machine that replaces ``old``, with the next free number among ``names``.
 
     As documented, it omits status, provider ID, annotations, generation and everything
     set by the API or the etcd operator.
@@ -186,7 +186,9 @@ def successor(old: Mapping[str, Any], names: Collection[str]) -> dict[str, Any]:
 
 
 def next_name(name: str, names: Collection[str]) -> str:
-    """For example: ``prod-master-3`` for ``prod-master-2`` among masters 0 to 2. Numbers are never reused."""
+    """Return the name with the next number, such as ``prod-master-3`` if 0 to 2 exist. Numbers are never
+    reused.
+    """
     stem = re.sub(r"-?\d+\Z", "", name)
     pattern = re.compile(rf"{re.escape(stem)}-(\d{{1,9}})\Z")
     numbers = [int(match[1]) for other in {*names, name} if (match := pattern.match(other))]
@@ -194,7 +196,7 @@ def next_name(name: str, names: Collection[str]) -> str:
 
 
 def as_yaml(document: Mapping[str, Any]) -> str:
-    """YAML for ``oc apply -f``."""
-    import yaml  # slow, and not needed at the start
+    """Format a manifest as YAML for ``oc apply -f``."""
+    import yaml  # slow to import, and not needed at start-up
 
     return yaml.safe_dump(dict(document), sort_keys=False, default_flow_style=False, allow_unicode=True)

@@ -52,7 +52,9 @@ def target(path: str) -> Target:
 
 
 def named(path: str, body: Mapping[str, Any] | None = None) -> str:
-    """Kind and name of the written object for sentences, also for a new object."""
+    """Return ``kind/name`` of the object being written, for messages. A new object's name comes from
+    ``body``.
+    """
     known = target(path)
     return f"{known.kind}/{known.name or text_at(body, 'metadata', 'name')}".rstrip("/")
 
@@ -60,7 +62,7 @@ def named(path: str, body: Mapping[str, Any] | None = None) -> str:
 def command(
     verb: Verb, path: str, body: Mapping[str, Any] | None = None, *, dry: bool = False
 ) -> tuple[str, ...]:
-    """The command line, without the contents of secrets."""
+    """Return the equivalent command line, without the contents of secrets."""
     known = target(path)
     where = ("-n", known.namespace) if known.namespace else ()
     tried = ("--dry-run=server",) if dry else ()

@@ -1,6 +1,6 @@
-"""Objects that show whether the etcd operator works, and what its latest revision was made of. Pure.
+"""Objects that show whether the etcd operator is working, and what its latest revision contains. No I/O.
 
-Its status has no time of writing, and after a restore it is that of the backup.
+The operator's status does not say when it was written, and after a restore it is the status from the backup.
 """
 
 from __future__ import annotations
@@ -20,22 +20,25 @@ _MEMBER_ID = re.compile(r"[0-9a-f]{1,16}")
 
 
 def endpoints_path(revision: int) -> str:
-    """The ConfigMap with the voters that a revision knows."""
+    """Return the API path of the ConfigMap that lists the voters known to a revision."""
     return f"{_CONFIG_MAPS}/etcd-endpoints-{revision}"
 
 
 def revision_path(revision: int) -> str:
-    """The ConfigMap that is created with a revision."""
+    """Return the API path of the ConfigMap that is created with a revision."""
     return f"{_CONFIG_MAPS}/revision-status-{revision}"
 
 
 def parse_renewal(lease: Mapping[str, Any]) -> float | None:
-    """When the lease was last renewed, in epoch seconds by the operator's clock."""
+    """Return when the lease was last renewed, in epoch seconds by the operator's clock."""
     return moment(text_at(lease, "spec", "renewTime"))
 
 
 def parse_voters(endpoints: Mapping[str, Any]) -> frozenset[int] | None:
-    """Their member IDs. None for releases that list nodes there, and make no revision for a voter."""
+    """Return the member IDs of the voters in an etcd-endpoints ConfigMap.
+
+    Returns None for releases that list nodes there instead, and do not create a revision for a new voter.
+    """
     keys = dict_at(endpoints, "data")
     if not keys or not all(_MEMBER_ID.fullmatch(key) for key in keys):
         return None
@@ -43,5 +46,5 @@ def parse_voters(endpoints: Mapping[str, Any]) -> frozenset[int] | None:
 
 
 def parse_creation(document: Mapping[str, Any]) -> float | None:
-    """When an object was created, in epoch seconds by the API server's clock."""
+    """Return when an object was created, in epoch seconds by the API server's clock."""
     return moment(value_at(document, "metadata", "creationTimestamp"))

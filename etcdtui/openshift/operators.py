@@ -1,4 +1,4 @@
-"""Operators of the static pods: secrets, forced rollouts, and the progress of a rollout. Pure."""
+"""Operators of the static pods: secrets, forced rollouts, and the progress of a rollout. No I/O."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ NO_DEFRAGMENTATION = "/api/v1/namespaces/openshift-etcd-operator/configmaps/etcd
 
 
 def secret_names(node: str) -> tuple[str, str, str]:
-    """Secrets that the operator created for etcd on one node."""
+    """Return the names of the secrets that the operator creates for etcd on one node."""
     return f"etcd-peer-{node}", f"etcd-serving-{node}", f"etcd-serving-metrics-{node}"
 
 
@@ -42,19 +42,21 @@ def secret_path(name: str) -> str:
 
 
 def redeployment(reason: str) -> dict[str, Any]:
-    """Merge patch that forces a new rollout. Repeating the same reason has no effect."""
+    """Return the merge patch that forces a new rollout. Repeating the same reason has no effect."""
     return {"spec": {"forceRedeploymentReason": reason}}
 
 
 def redeployment_reason(resource: Mapping[str, Any]) -> str:
-    """Reason of the last forced rollout; empty if there was none."""
+    """Return the reason of the last forced rollout, or "" if there was none."""
     return text_at(resource, "spec", "forceRedeploymentReason")
 
 
 @dataclass(frozen=True, slots=True)
 class NodeRevision:
-    """Revision state of one node. ``target``: 0 while nothing is being installed.
-    ``failed``: error of the installation."""
+    """The revision state of one node.
+
+    ``target`` is 0 while nothing is being installed. ``error`` says why the installation failed, if it did.
+    """
 
     name: str
     current: int
@@ -64,10 +66,10 @@ class NodeRevision:
 
 @dataclass(frozen=True, slots=True)
 class Rollout:
-    """Progress of an operator's rollout.
+    """The progress of an operator's rollout.
 
-    ``counted``: number of nodes by revision in the message of NodeInstallerProgressing, which may be slightly
-    newer or older than ``nodes``. ``settled`` is None without that condition.
+    ``nodes_by_revision`` counts the nodes as the message of NodeInstallerProgressing does, which may be
+    slightly newer or older than ``nodes``. ``settled`` is None without that condition.
     """
 
     latest: int
@@ -87,12 +89,12 @@ class Rollout:
     def sentence(self) -> str:
         if not self.nodes:
             text = f": {clean(self.message, 160)}" if self.message else ""
-            return f"The operator reports no node yet{text}."
+            return f"The operator reports no nodes yet{text}."
         there = [n for n in self.nodes if n.current == self.latest]
         if self.done:
             return f"All {counted(len(self.nodes), 'node')} are at revision {self.latest}."
         going = [
-            f"{clean(n.name)} is updated from {n.current or 'none'} to {n.target}"
+            f"{clean(n.name)} is updating from {n.current or 'none'} to {n.target}"
             if n.target and n.target != n.current
             else f"{clean(n.name)} is at {n.current or 'none'}"
             for n in self.nodes
@@ -113,13 +115,14 @@ def parse_rollout(resource: Mapping[str, Any]) -> Rollout:
     )
     items = dicts_at(status, "nodeStatuses")
     message = condition.message if condition else ""
+    settled: bool | None = None
+    if condition:
+        settled = condition.status == "False" and condition.reason == "AllNodesAtLatestRevision"
     return Rollout(
         latest=count_at(status, "latestAvailableRevision"),
         nodes=tuple(_node(item) for item in items if isinstance(item.get("nodeName"), str)),
         counted=revisions(message),
-        settled=condition.status == "False" and condition.reason == "AllNodesAtLatestRevision"
-        if condition
-        else None,
+        settled=settled,
         message=message,
     )
 

@@ -28,7 +28,7 @@ OTHERS = "$(oc get nodes -l !node-role.kubernetes.io/master -o name | cut -d/ -f
 
 @dataclass(frozen=True, slots=True)
 class Pod:
-    """``created``: epoch seconds, 0 if unknown."""
+    """A pod of OVN-Kubernetes. ``created`` is in epoch seconds, or 0 if unknown."""
 
     name: str
     uid: str
@@ -42,12 +42,12 @@ class Pod:
 
 
 def network_of(resource: Any) -> str:
-    """Network type in network.config/cluster; empty if missing."""
+    """Return the network type in network.config/cluster, or "" if it is missing."""
     return text_at(resource, "status", "networkType") or text_at(resource, "spec", "networkType")
 
 
 def parse_network(said: str) -> str:
-    """The same from the value in etcd."""
+    """Return the network type from the JSON that etcd stores for network.config/cluster."""
     try:
         return network_of(json.loads(said))
     except ValueError:
@@ -55,7 +55,7 @@ def parse_network(said: str) -> str:
 
 
 def parse_pods(items: Iterable[Mapping[str, Any]], app: str) -> tuple[Pod, ...]:
-    """Pods of one app."""
+    """Parse the pods that have this ``app`` label."""
     pods = []
     for item in items:
         meta, spec, status = (item.get(part) or {} for part in ("metadata", "spec", "status"))
@@ -74,18 +74,21 @@ def parse_pods(items: Iterable[Mapping[str, Any]], app: str) -> tuple[Pod, ...]:
 
 
 def reset(layout: Layout) -> tuple[str, ...]:
-    """Delete the databases of one node and restart Open vSwitch there. Safe to repeat."""
+    """Return the command that deletes a node's databases and restarts Open vSwitch. It is safe to repeat."""
     command = f"rm -f {layout.at(DATABASES)}/*.db && systemctl restart {SERVICES}"
     return (*layout.sudo, "sh", "-c", command)
 
 
 def delete_pod(node: str) -> str:
-    """Command that deletes the pod of one node, so that a new one starts."""
+    """Return the command that deletes the pod of one node, so that a new one starts."""
     select = f"--field-selector=spec.nodeName=={node}"
     return f"oc -n {NAMESPACE} delete pod -l app={NODE} {select}"
 
 
 def by_hand(nodes: str) -> str:
-    """Command that does both for ``nodes``, a shell expression for their names, one after another."""
+    """Return a shell loop that resets the databases and deletes the pod on each node in turn.
+
+    ``nodes`` is a shell expression for their names.
+    """
     there = f"sudo rm -f {DATABASES}/*.db && sudo systemctl restart {SERVICES}"
     return f'for n in {nodes}; do ssh core@$n "{there}"; {delete_pod("$n")}; done'

@@ -8,7 +8,7 @@ from dataclasses import dataclass, fields
 
 @dataclass(frozen=True, slots=True)
 class Layout:
-    """Paths of an OpenShift master; ``root`` is prepended to each of them (a chroot, a lab).
+    """Paths on a control plane node. ``root`` is prepended to each of them (for a chroot or a lab).
 
     Source of the defaults: the cluster-etcd-operator's scripts and the documentation of OpenShift 4.
     """
@@ -25,28 +25,31 @@ class Layout:
     backup_script: str = "/usr/local/bin/cluster-backup.sh"
     restore_script: str = "/usr/local/bin/cluster-restore.sh"
     backups: str = "/home/core/backup"
-    # Backup folder in the documentation of OpenShift 4: read as well, but never written to.
+    # The backup directory in the documentation of OpenShift 4. It is searched too, but never written to.
     other_backups: str = "/home/core/assets/backup"
     jobs: str = "/var/tmp/etcdtui"
     sudo: tuple[str, ...] = ("sudo", "-n")
 
     def at(self, path: str) -> str:
-        """``path`` on this host, below its root."""
+        """Return ``path`` below this host's root."""
         return f"{self.root}{path}" if self.root else path
 
     def old_data(self, name: str, *, within: bool = False) -> str:
-        """Path for old data of etcd: beside its folder, which must be empty for a restore.
+        """Return a path for etcd's old data, next to the data directory, which must be empty for a restore.
 
-        ``within`` that folder if it is a mount point, because moving data out would copy gigabytes.
+        Pass ``inside_data_directory`` if that directory is a mount point, because moving the data out would
+        copy gigabytes.
         """
         return f"{self.at(self.data)}{'/member-' if within else '-'}{name}"
 
     @property
     def searched(self) -> tuple[str, ...]:
-        """Folders searched for backups, one level deep, without duplicates."""
+        """The directories that are searched for backups, one level deep, without duplicates."""
         other = self.other_backups
         known = other in ("", self.backups) or posixpath.dirname(other) == self.backups
-        return (self.at(self.backups), *(() if known else (self.at(other),)))
+        if known:
+            return (self.at(self.backups),)
+        return self.at(self.backups), self.at(other)
 
     @property
     def etcd_env(self) -> str:

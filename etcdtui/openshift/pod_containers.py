@@ -13,17 +13,20 @@ from etcdtui.openshift.json_values import moment
 from etcdtui.text import clean
 
 NAME = "etcd"
-LINES = 2000  # maximum number of requested log lines
+LINES = 2000
 
 
 def queries() -> tuple[tuple[tuple[str, str], ...], tuple[tuple[str, str], ...]]:
-    """Queries for the logs of the present container and of the previous one."""
+    """Return the queries for the log of the current container and of the previous one."""
     now = (("container", NAME), ("tailLines", str(LINES)))
     return now, (*now, ("previous", "true"))
 
 
 def containers_of(pod: Mapping[str, Any], logs: Sequence[str], now: float) -> tuple[ContainerSeen, ...]:
-    """Containers, newest first. ``logs``: responses to ``queries``, ``now``: epoch seconds."""
+    """Return etcd's containers, newest first.
+
+    ``logs`` are the responses to ``build_log_queries``, and ``now`` is in epoch seconds.
+    """
     statuses = (pod.get("status") or {}).get("containerStatuses") or []
     container = next((status for status in statuses if status.get("name") == NAME), None)
     if container is None:
@@ -31,7 +34,8 @@ def containers_of(pod: Mapping[str, Any], logs: Sequence[str], now: float) -> tu
     state, before = container.get("state") or {}, (container.get("lastState") or {}).get("terminated")
     attempt, current, former = int(container.get("restartCount") or 0), logs[0], logs[1]
     containers = []
-    if "waiting" in state:  # no present container: the previous one is the newest, and has the log
+    # No current container: the previous one is the newest, and has the log
+    if "waiting" in state:
         former = current or former
     else:
         ended = state.get("terminated")

@@ -1,7 +1,7 @@
-"""Questions to OpenShift's Prometheus about etcd, and its answers as facts.
+"""Builds queries about etcd for OpenShift's Prometheus, and parses its responses.
 
-They are asked with curl in its own pod: its route takes no client certificate, and the API server's proxy
-passes on no login.
+The queries run with curl inside the Prometheus pod, because its route does not accept a client certificate
+and the API server's proxy does not forward the login. All parsers raise UnexpectedOutput.
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ from etcdtui.text import clean
 NAMESPACE, CONTAINER = "openshift-monitoring", "prometheus"
 PODS = ("prometheus-k8s-0", "prometheus-k8s-1")
 SCRAPE = 30  # seconds between two samples
-TIMEOUT = 20  # seconds for one answer
-LIMIT = 2**20  # bytes of one answer; three members need a tenth for a day
-MOST_SERIES = 100  # in one answer
+TIMEOUT = 20  # seconds
+LIMIT = 2**20  # a day of three members needs a tenth of this
+MOST_SERIES = 100  # in one response
 
 _JOB = '{job="etcd"}'
 _LEADS = f"max by (pod) (etcd_server_is_leader{_JOB}) == 1"
@@ -45,7 +45,8 @@ _LATENCIES = {
     Figure.COMMIT: _write_p99(COMMIT, "pod", 3 * SCRAPE),
     Figure.PEER: f"max by (To) ({_write_p99(PEER, 'pod, To', 10 * SCRAPE)})",
 }
-FIGURES = (*_LATENCIES, Figure.REQUESTS, Figure.DATABASE)  # reads are timed by etcdtui alone
+# read latency is measured only by etcdtui
+FIGURES = (*_LATENCIES, Figure.REQUESTS, Figure.DATABASE)
 
 
 class _Result(msgspec.Struct):
@@ -54,7 +55,7 @@ class _Result(msgspec.Struct):
     values: tuple[tuple[float, str], ...] = ()
 
     def list_points(self) -> list[Point]:
-        """Oldest first. A quantile of no samples is NaN, and no point."""
+        """Return the points, oldest first. A quantile of no samples is NaN and is left out."""
         points = ((at, float(text)) for at, text in ((self.value,) if self.value else self.values))
         return sorted((at, value) for at, value in points if 0 <= at < 1e10 and 0 <= value < 1e15)
 
@@ -73,13 +74,21 @@ def ask_alerts() -> tuple[str, ...]:
 
 
 def ask_elections(span: float, end: float) -> tuple[str, ...]:
-    """At round times, so that an election keeps its time from one answer to the next."""
+    """Return the command that queries the leader over time.
+
+    The range is aligned to the scrape interval, so that an election keeps its time from one response to the
+    next.
+    """
     end = ceil(end / SCRAPE) * SCRAPE
     return _ask("query_range", query=_LEADERS, start=end - span, end=end, step=SCRAPE)
 
 
 def ask_figure(figure: Figure, span: float, end: float) -> tuple[str, ...]:
-    """Of latencies the worst within each step: a p99 of the whole step would hide a short stall."""
+    """Return the command that queries one metric over time.
+
+    For a latency it takes the worst value within each step, because a p99 of the whole step would hide a
+    short stall.
+    """
     step = STEPS[span]
     if figure is Figure.DATABASE:
         query = f"max by (pod) (etcd_mvcc_db_total_size_in_bytes{_JOB})"
@@ -97,7 +106,7 @@ def _ask(path: str, **fields: str | float) -> tuple[str, ...]:
 
 
 def parse_alerts(answer: bytes) -> tuple[FiringAlert, ...]:
-    """One for each name, oldest first, with its worst severity. All parsers raise UnexpectedOutput."""
+    """Return one alert for each name, oldest first, with its worst severity."""
     found: dict[str, list[tuple[float, Mapping[str, str]]]] = {}
     for labels, points in _parse(answer):
         found.setdefault(labels.get("alertname", ""), []).append((points[0][1], labels))
@@ -111,13 +120,17 @@ def parse_alerts(answer: bytes) -> tuple[FiringAlert, ...]:
 
 
 def parse_figure(answer: bytes, span: float, by_id: Mapping[str, str]) -> dict[str, Series]:
-    """By member. ``by_id``: the present members by hexadecimal ID, as round trips name them."""
+    """Return a series for each member.
+
+    ``names_by_id`` has the current members by hexadecimal ID, which is how the peer round-trip metric refers
+    to them.
+    """
     named = ((by_id.get(labels.get("To", "")) or _name_member(labels), one) for labels, one in _parse(answer))
     return {name: Series(STEPS[span], points) for name, points in named if name}
 
 
 def parse_elections(answer: bytes) -> list[Event]:
-    """Each first sample of a new leader. The leader at the start was not seen to be elected."""
+    """Return an event for the first sample of each new leader. The leader at the start gets no event."""
     leaders: dict[float, set[tuple[str, float]]] = {}
     for labels, points in _parse(answer):
         for at, changes in points:
@@ -127,22 +140,22 @@ def parse_elections(answer: bytes) -> list[Event]:
 
 
 def _name_member(labels: Mapping[str, str]) -> str:
-    """Empty for other pods, such as the operator's."""
+    """Return the member that a series belongs to, or "" for other pods, such as the operator's."""
     pod = labels.get("pod", "")
     is_member = pod.startswith("etcd-") and not pod.startswith("etcd-operator-")
     return pod.removeprefix("etcd-") if is_member else ""
 
 
 def _parse(answer: bytes) -> list[tuple[Mapping[str, str], tuple[Point, ...]]]:
-    """Labels and points of each series that has any."""
+    """Return the labels and points of each series that has any points."""
     try:
         found = msgspec.json.decode(answer, type=_Answer)
         series = [(one.metric, one.list_points()) for one in found.data.result] if found.data else None
     except (ValueError, RecursionError) as exc:
         said = clean(answer[:200].decode("utf-8", "replace").strip(), 60)
-        raise UnexpectedOutput(f"Prometheus answers without figures: “{said}”.") from exc
+        raise UnexpectedOutput(f"Prometheus did not return metrics: “{said}”.") from exc
     if series is None:
-        raise UnexpectedOutput(f"Prometheus refuses the query: {clean(found.error, 120)}.")
+        raise UnexpectedOutput(f"Prometheus rejected the query: {clean(found.error, 120)}.")
     if len(series) > MOST_SERIES:
-        raise UnexpectedOutput(f"Prometheus answers with more than {MOST_SERIES} series: none is read.")
+        raise UnexpectedOutput(f"Prometheus returned more than {MOST_SERIES} series, so none were read.")
     return [(labels, tuple(points)) for labels, points in series if points]

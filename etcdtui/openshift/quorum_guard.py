@@ -1,4 +1,4 @@
-"""The etcd operator's quorum guard: it stops rollouts if the cluster tolerates no failure. Pure.
+"""The etcd operator's quorum guard, which blocks rollouts while the cluster tolerates no failure. No I/O.
 
 An override in ``unsupportedConfigOverrides`` of the operator's resource disables it.
 """
@@ -15,23 +15,23 @@ GUARD = GUARD_OVERRIDE
 
 
 def off() -> dict[str, Any]:
-    """Merge patch that disables the guard. Other overrides are kept."""
+    """Return the merge patch that disables the quorum guard. Other overrides are kept."""
     return {"spec": {"unsupportedConfigOverrides": {GUARD: True}}}
 
 
 def on(present: Any) -> dict[str, Any]:
-    """Merge patch that enables it again, and keeps all others of the ``present`` overrides."""
+    """Return the merge patch that enables the quorum guard again. Other overrides are kept."""
     others = isinstance(present, dict) and set(present) - {GUARD}
     return {"spec": {"unsupportedConfigOverrides": {GUARD: None} if others else None}}
 
 
 def overrides(etcd: Mapping[str, Any]) -> Any:
-    """All overrides in the operator's resource."""
+    """Return all overrides in the operator's resource."""
     return value_at(etcd, "spec", "unsupportedConfigOverrides")
 
 
 def is_off(etcd: Mapping[str, Any]) -> bool:
-    """Whether the guard is disabled in the operator's resource."""
+    """Return whether the quorum guard is disabled in the operator's resource."""
     found = overrides(etcd)
     # The operator accepts the string as well.
     return isinstance(found, dict) and found.get(GUARD) in (True, "true")

@@ -1,7 +1,6 @@
-"""Features of an OpenShift release, from ClusterVersion and the scripts on a host. Pure.
+"""The features of an OpenShift release, from ClusterVersion and the scripts on a host. No I/O.
 
-Nothing is guessed: unknown features are None. Source: all release branches
-of the cluster-etcd-operator.
+Nothing is guessed: unknown features are None. Source: all release branches of the cluster-etcd-operator.
 """
 
 from __future__ import annotations
@@ -50,8 +49,11 @@ class Ovn(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class RestoreScript:
-    """``containers``: those it waits for, in order. ``stops_all``: it stops all
-    four static pods, not only etcd's."""
+    """What a cluster-restore.sh does.
+
+    ``containers`` are those it waits for, in order. ``stops_all_pods`` is True if it stops all four static
+    pods, not only etcd's.
+    """
 
     way: RestoreScriptVariant
     stops_all: bool
@@ -70,7 +72,7 @@ class Release:
 
 
 def recognise(version: str) -> Release:
-    """Features of a release. ``version``: from ClusterVersion, empty if unknown."""
+    """Return the features of a release. ``version`` comes from ClusterVersion, and is empty if unknown."""
     release = _release(version)
     if release is None or release < OLDEST:
         return Release()
@@ -79,7 +81,10 @@ def recognise(version: str) -> Release:
 
 
 def ovn(version: str, way: RestoreScriptVariant) -> Ovn | None:
-    """By the release, or if it is unknown by its cluster-restore.sh; None if nothing needs to be done."""
+    """Return the OVN cleanup that a restore needs, or None if it needs none.
+
+    The variant of cluster-restore.sh decides whether one is needed, and the release, if known, decides which.
+    """
     release = _release(version)
     if way is not RestoreScriptVariant.ETCD_FIRST:
         return None
@@ -87,7 +92,7 @@ def ovn(version: str, way: RestoreScriptVariant) -> Ovn | None:
 
 
 def parse_restore(text: str) -> RestoreScript | None:
-    """Derived from the script's commands; None if they match no known release."""
+    """Derive what a cluster-restore.sh does from its commands. Return None if they match no known release."""
     code = _code(text)
     containers = _containers(code)
     stops_all, checks = "kube-apiserver" in containers, _checks(code)
@@ -117,7 +122,7 @@ def _release(version: str) -> tuple[int, int] | None:
 
 
 def _code(text: str) -> str:
-    """Without comments, which need not match the commands."""
+    """Remove the comments, which do not necessarily match the commands."""
     return "\n".join(line for line in text.splitlines() if not line.lstrip().startswith("#"))
 
 
@@ -126,7 +131,7 @@ def _checks(code: str) -> bool:
 
 
 def _containers(code: str) -> tuple[str, ...]:
-    """Names in a list …_CONTAINERS=(…), or in the arguments of wait_for_containers_to_stop."""
+    """Return the names in a list …_CONTAINERS=(…), or in the arguments of wait_for_containers_to_stop."""
     lists = re.findall(r"\w*CONTAINERS=\(([^)]*)\)", code)
     lists += re.findall(r"^\s*wait_for_containers_to_stop((?: [a-z][a-z0-9-]*)+)\s*$", code, re.MULTILINE)
     names = (word.strip("\"'") for one in lists for word in one.split())

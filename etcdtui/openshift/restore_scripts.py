@@ -1,7 +1,7 @@
 """Restore scripts on a host, recognised by their commands.
 
-The release does not determine a host's script: both differ after an update, or for a backup from before one.
-Unknown scripts are refused, not guessed.
+The release does not tell which script a host has: the two can differ after an update, or with a backup from
+before an update. Unknown scripts are refused rather than guessed at.
 """
 
 from __future__ import annotations
@@ -22,15 +22,14 @@ from etcdtui.shell import script
 from etcdtui.text import clean, listed
 
 QUORUM_POD = "quorum-restore-pod.yaml"
-LIMIT = 60_000  # maximum size of a script in bytes; real ones have 6 000
+LIMIT = 60_000  # real scripts have about 6,000
 
 _REPORT = script("restore/report")
 
 
 @dataclass(frozen=True, slots=True)
 class RestoreScript:
-    """A recognised script. ``does``: its properties, ``stopped``: its folder for stopped manifests,
-    ``kept``: its folder for the old data."""
+    """A recognised cluster-restore.sh, and the directories where it keeps manifests and old data."""
 
     does: eras.RestoreScript
     stopped: str
@@ -39,11 +38,11 @@ class RestoreScript:
 
 @dataclass(frozen=True, slots=True)
 class HostReport:
-    """Facts about a host that a restore needs. Sizes in bytes.
+    """The facts about a host that a restore needs. Sizes are in bytes.
 
-    ``beside``: OpenShift's other scripts and pods on it, and corosync's configuration. ``disks``: (free
-    space, device) by use: data, parent (of the data folder), folder (of backups), kept (old data kept by the
-    script).
+    ``related_files`` are OpenShift's other scripts and pods on the host, and corosync's configuration.
+    ``disks`` has (free space, device) under the keys "data", "parent" (of the data directory), "folder" (the
+    backups) and "kept" (the old data that the script keeps).
     """
 
     hostname: str
@@ -52,18 +51,18 @@ class HostReport:
     beside: frozenset[str]
     disks: Mapping[str, tuple[int, str]]
     data_size: int | None  # None: no data
-    entries: tuple[str, ...]  # contents of the data folder
+    entries: tuple[str, ...]  # contents of the data directory
     # state by kind (peer, serving): valid, ended, other (for another address)
     certificates: Mapping[str, str]
     crictl: bool
-    others_size: int = 0  # everything else in the data folder
-    kept_size: int = 0  # old data from an earlier restore in the script's folder
+    others_size: int = 0  # everything else in the data directory
+    kept_size: int = 0  # old data that the script kept from an earlier restore
     raft_index: int | None = None  # highest one in revision.json, 0 if unreadable; None: no such file
     containers: tuple[RunningContainer, ...] = ()
 
 
 def report_script(layout: Layout, node: str, address: str) -> tuple[str, ...]:
-    """Script that collects these facts. Changes nothing."""
+    """Return the command that collects the facts of a ``HostReport``. It changes nothing."""
     words = (
         layout.at(layout.restore_script),
         layout.common_tools,
@@ -81,8 +80,8 @@ def parse_report(output: str) -> HostReport:
     """Parse the output. Raises UnexpectedOutput."""
     lines = output.split("\n")
     if lines[0] != "etcdtui restore" or "end" not in lines:
-        again = pick("Refresh (r)", "Run the command again")
-        raise UnexpectedOutput(f"What the host reported for the restore is incomplete. {again}.")
+        again = pick("Press r to refresh", "Run the command again")
+        raise UnexpectedOutput(f"The host's report for the restore is incomplete. {again}.")
     sections = by_word(lines[1:])
     disks = {}
     for line in sections.get("disk", []):
@@ -128,7 +127,7 @@ _USE = re.compile(r"\$\{([A-Z][A-Z0-9_]*)\}|\$([A-Z][A-Z0-9_]*)")
 
 
 def recognise(host: str, script: str, tools: str) -> RestoreScript:
-    """Recognise both files of ``host``. Raises NotAllowed for unknown ones."""
+    """Recognise cluster-restore.sh and etcd-common-tools of ``host``. Raises NotAllowed for unknown ones."""
     if not script:
         raise NotAllowed(
             f"{host} has no cluster-restore.sh.",
@@ -137,8 +136,8 @@ def recognise(host: str, script: str, tools: str) -> RestoreScript:
         )
     if not tools:
         raise NotAllowed(
-            f"{host} has no etcd-common-tools: cluster-restore.sh would fail at once.",
-            "Choose a host with a static pod of etcd.",
+            f"{host} has no etcd-common-tools, so cluster-restore.sh would fail immediately.",
+            "Choose a host that has an etcd static pod.",
             code=Refusal.UNKNOWN_SCRIPT,
         )
     does = eras.parse_restore(script) if eras.MARK in script else None
@@ -149,26 +148,29 @@ def recognise(host: str, script: str, tools: str) -> RestoreScript:
     strange = does is not None and not all(word in script for word in names)
     if does is None or strange or not stopped.startswith("/") or not kept.startswith("/"):
         raise NotAllowed(
-            f"The cluster-restore.sh on {host} is not one that this etcdtui knows, so it is not run.",
-            "Use a newer etcdtui, or follow OpenShift's documentation of your release by hand.",
+            f"This version of etcdtui does not recognise the cluster-restore.sh on {host}, "
+            "and will not run it.",
+            "Use a newer etcdtui, or restore by hand as the OpenShift documentation for your release says.",
             code=Refusal.UNKNOWN_SCRIPT,
         )
     return RestoreScript(does, stopped, kept)
 
 
 def disabled(report: HostReport) -> str:
-    """Folder to which this host's disable-etcd.sh moves etcd's manifest; empty without that script."""
+    """Return the directory to which the host's disable-etcd.sh moves etcd's manifest, or "" without that
+    script.
+    """
     folder = _resolved(dict(_VARIABLE.findall(report.tools)), "MANIFEST_STOPPED_DIR")
     return folder if eras.DISABLE in report.beside and folder.startswith("/") else ""
 
 
 def runs_pacemaker(report: HostReport) -> bool:
-    """Whether pacemaker is set up on the host, which would work against a restore."""
+    """Return whether Pacemaker, which would interfere with a restore, is set up on the host."""
     return COROSYNC.rpartition("/")[2] in report.beside
 
 
 def restores_quorum(report: HostReport) -> bool:
-    """Whether the host has quorum-restore.sh and the pod that it starts."""
+    """Return whether the host has quorum-restore.sh and the pod that it starts."""
     return {eras.QUORUM_RESTORE, QUORUM_POD} <= report.beside
 
 
@@ -182,17 +184,19 @@ def _resolved(variables: Mapping[str, str], name: str) -> str:
 
 
 def unfit(report: HostReport, node: str) -> tuple[str, ...]:
-    """Reasons against a restore on this host, apart from its script and
-    disks; sentences without a full stop."""
+    """Return the reasons against a restore on this host, as clauses without a full stop.
+
+    Its script and its disks are checked elsewhere.
+    """
     reasons = []
     missing = [kind for kind in ("peer", "serving") if kind not in report.certificates]
     if missing:
-        reasons.append(f"it has no {listed(missing)} certificate of {node}")
+        reasons.append(f"it has no {listed(missing)} certificate for {node}")
     for kind, state in report.certificates.items():
         if state == "ended":
             reasons.append(f"its {kind} certificate has expired")
         elif state == "other":
             reasons.append(f"its {kind} certificate is not for its own address")
     if not report.crictl:
-        reasons.append("it has no crictl, which shows its containers")
+        reasons.append("it has no crictl, which is needed to list its containers")
     return tuple(reasons)

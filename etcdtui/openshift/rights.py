@@ -1,4 +1,4 @@
-"""The rights in the API that each procedure needs, and how the server is asked for one. Pure."""
+"""The API permissions that each procedure needs, and the access reviews that test for them. No I/O."""
 
 from __future__ import annotations
 
@@ -23,10 +23,11 @@ class Right:
     name: str = ""
 
     def __str__(self) -> str:
-        """As the words after ``oc auth can-i``."""
-        words = f"{self.verb} {self.resource}{f'/{self.name}' if self.name else ''}"
-        part = f" --subresource={self.subresource}" if self.subresource else ""
-        return f"{words}{part}{f' -n {self.namespace}' if self.namespace else ''}"
+        """Format the permission as the arguments of ``oc auth can-i``."""
+        name = f"/{self.name}" if self.name else ""
+        subresource = f" --subresource={self.subresource}" if self.subresource else ""
+        namespace = f" -n {self.namespace}" if self.namespace else ""
+        return f"{self.verb} {self.resource}{name}{subresource}{namespace}"
 
     @property
     def review(self) -> dict[str, Any]:
@@ -39,7 +40,7 @@ class Right:
 
 
 def is_granted(answer: Mapping[str, Any]) -> bool:
-    """Whether the server's answer to a review allows the request."""
+    """Return whether the server's response to an access review allows the request."""
     return (answer.get("status") or {}).get("allowed") is True
 
 
@@ -56,7 +57,10 @@ def _on_machines(verbs: str) -> tuple[Right, ...]:
 
 
 def list_exec_rights(namespace: str) -> tuple[Right, ...]:
-    """A WebSocket starts with GET, and newer API servers also check the other verb."""
+    """Return the permissions for exec in a pod.
+
+    A WebSocket starts with GET, and newer API servers also check the verb create.
+    """
     return _expand("get create", "pods", namespace=namespace, subresource="exec")
 
 
@@ -98,7 +102,7 @@ TO_CHANGE: Mapping[str, tuple[Right, ...]] = {
         *_APPROVAL,
     ),
     "restore": (
-        *(right for operand in operators.OPERATORS for right in _redeploy(operand)),
+        *(permission for operand in operators.OPERATORS for permission in _redeploy(operand)),
         *_APPROVAL,
         *_OPERATOR_ACTIVITY,
         Right("get", "networks", _CONFIG, name="cluster"),
@@ -110,4 +114,4 @@ TO_CHANGE: Mapping[str, tuple[Right, ...]] = {
         Right("patch", "persistentvolumes"),
     ),
 }
-"""By procedure, besides those to look."""
+"""What each procedure needs in addition to ``READ_PERMISSIONS``."""

@@ -1,4 +1,4 @@
-"""Response of the API to watches that continue from an old revision, after a restore. Pure.
+"""How the API responds after a restore to watches that continue from an old revision. No I/O.
 
 A watch names the last revision that the client saw. If the API does not know the later changes,
 it responds with 410 Gone, and the client lists everything again. For a future revision it waits
@@ -38,15 +38,17 @@ class WatchResult(StrEnum):
 
 
 def answer(events: Sequence[Mapping[str, Any]]) -> tuple[WatchResult, str]:
-    """Result of a watch, with the message of an error. Raises
-    UnexpectedOutput if the response is not a watch."""
+    """Return the result of a watch, and the message if it was an error.
+
+    Raises UnexpectedOutput if the response is not a watch.
+    """
     for event in events:
         kind, item = event.get("type"), event.get("object")
         if not isinstance(kind, str) or not isinstance(item, Mapping):
-            raise UnexpectedOutput(f"The API sent an unexpected answer to a watch of {PATH}.")
+            raise UnexpectedOutput(f"The API sent an unexpected response to a watch of {PATH}.")
         if kind == "ERROR":
             code = item.get("code")
             if code == GONE:
                 return WatchResult.GONE, ""
-            return WatchResult.ERROR, clean(f"{code}: {item.get('message') or 'without a word'}", 200)
+            return WatchResult.ERROR, clean(f"{code}: {item.get('message') or 'no message'}", 200)
     return (WatchResult.CHANGES if events else WatchResult.SILENT), ""

@@ -4,9 +4,9 @@ A page starts with 16 bytes: its number (u64), type (u16: 1 branch, 2 leaf, 4 me
 of elements (u16) and number of overflow pages (u32), all little endian. Source: bbolt's page.go, node.go
 and bucket.go, versions 1.3.3 to 1.4.
 
-``Pages`` is a database in any location, ``PagedFile`` a local file. It is read with ``pread`` instead of
-mmap: a mapped file that shrinks kills the process, and mapped pages count as its memory. Invalid data only
-raises ``Damaged``, disk errors ``Unreadable``.
+``PageReader`` is a database in any location, and ``PagedFile`` is a local file. It is read with ``pread``
+instead of mmap: a mapped file that shrinks kills the process, and mapped pages count as its memory. Invalid
+data only ever raises ``DamagedDatabase``, and disk errors raise ``UnreadableDatabase``.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ PAGE_FORMAT: Final = struct.Struct("<QHHI")
 
 
 class Damaged(EtcdTuiError):
-    """The file is damaged; the message is a sentence."""
+    """The file is damaged. The message is a full sentence."""
 
     def __init__(self, message: str, hint: str = "") -> None:
         super().__init__(message[:1].upper() + message[1:], hint)
@@ -50,7 +50,7 @@ class Damaged(EtcdTuiError):
 
 @dataclass(frozen=True, slots=True)
 class Meta:
-    """Content of a meta page. ``high_water``: number of pages in the database."""
+    """The content of a meta page. ``high_water`` is the number of pages in the database."""
 
     page: int
     page_size: int  # bytes
@@ -98,17 +98,22 @@ class Packed(Unreadable):
 
 
 class Pages:
-    """A database with random access. ``size`` in bytes."""
+    """A database with random access. ``size`` is in bytes."""
 
     size: int
     page_size: int = 4096  # until a meta page is read
 
     def read(self, offset: int, length: int) -> bytes:
-        """Read exactly ``length`` bytes. Raises ``Damaged`` beyond the end, and ``Unreadable``."""
+        """Read exactly ``length`` bytes.
+
+        Raises ``DamagedDatabase`` beyond the end of the file, and ``UnreadableDatabase`` for a disk error.
+        """
         raise NotImplementedError
 
     def page(self, number: int) -> tuple[Page, bytes]:
-        """Header and bytes of a page; for a very large one only its first single page."""
+        """Return the header and the bytes of a page. A very large page is returned without its overflow
+        pages.
+        """
         offset = number * self.page_size
         data = self.read(offset, self.page_size)
         header = Page._make(PAGE_FORMAT.unpack_from(data))
@@ -122,7 +127,7 @@ class Pages:
 
 
 class PagedFile(Pages):
-    """A local file, with its size at the time of opening. Raises ``Unreadable``."""
+    """A local file, with its size at the time of opening. Raises ``UnreadableDatabase``."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -145,13 +150,13 @@ class PagedFile(Pages):
         self._file.close()
 
     def refuse_packed(self) -> None:
-        """Raises Packed for a compressed file."""
+        """Raise ``CompressedFile`` if the file is compressed."""
         start = self.read(0, min(self.size, 8))
         for mark, (kind, unpack) in PACKINGS.items():
             if start.startswith(mark):
                 raise Packed(
-                    f"{self.path.name} is packed with {kind}: nothing was found out about what is in it.",
-                    f"Unpack it first: {unpack} {shlex.quote(str(self.path))}",
+                    f"{self.path.name} is compressed with {kind}, so its contents were not checked.",
+                    f"Decompress it first: {unpack} {shlex.quote(str(self.path))}",
                 )
 
     def _stamp(self) -> tuple[int, int]:
@@ -182,7 +187,7 @@ class PagedFile(Pages):
         return Unreadable(f"{self.path} cannot be read at byte {offset}: {exc.strerror}.")
 
     def chunks(self, length: int, chunk: int = 1 << 20) -> Iterator[memoryview]:
-        """The first ``length`` bytes in order, in a reused buffer."""
+        """Yield the first ``length`` bytes in order. All chunks share one buffer."""
         buffer = memoryview(bytearray(min(chunk, max(1, length))))
         self._file.seek(0)
         while length:
@@ -197,7 +202,7 @@ class PagedFile(Pages):
 
 
 def fnv64a(data: bytes) -> int:
-    """FNV-1a with 64 bits: the checksum of a meta page."""
+    """Return the 64-bit FNV-1a hash, which is the checksum of a meta page."""
     value = 0xCBF29CE484222325
     for byte in data:
         value = (value ^ byte) * 0x100000001B3 & 0xFFFFFFFFFFFFFFFF
@@ -215,11 +220,11 @@ def _meta(file: Pages, page: int, page_size: int | None) -> Meta:
     if not any(data):
         raise Damaged(f"{where} is all zeros.")
     if magic != MAGIC:
-        raise Damaged(f"{where} does not begin as a bbolt database does.")
+        raise Damaged(f"{where} does not start like a bbolt database.")
     if version != VERSION:
-        raise Damaged(f"{where} says bbolt format {version}; only {VERSION} is known.")
+        raise Damaged(f"{where} has bbolt format {version}; only format {VERSION} is supported.")
     if checksum != fnv64a(data[HEADER : HEADER + META_FORMAT.size - 8]):
-        raise Damaged(f"{where} does not fit its checksum: it was changed.")
+        raise Damaged(f"{where} does not match its checksum, so it has been modified.")
     if header.id != page or header.flags != META:
         raise Damaged(f"{where} says it is page {header.id}, {header.kind}.")
     if not SMALLEST_PAGE <= size <= LARGEST_PAGE or size & (size - 1):
@@ -232,10 +237,10 @@ def _meta(file: Pages, page: int, page_size: int | None) -> Meta:
 
 
 def metas(file: Pages) -> tuple[list[Meta], list[str]]:
-    """Valid meta pages, newest first, and sentences about invalid ones.
+    """Return the valid meta pages, newest first, and a message for each invalid one.
 
-    Sets the file's page size. If page 0 is damaged, the other one is searched at
-    every page size that bbolt supports.
+    Sets the file's page size. If page 0 is damaged, page 1 is searched for at every page size that bbolt
+    supports.
     """
     valid: list[Meta] = []
     problems: list[str] = []

@@ -44,7 +44,8 @@ _EVERY = 256  # pages between progress reports
 _BATCH = 64  # leaves that are checked together
 
 Visitor = Callable[[Leaf], None]
-_Place = tuple[int, bytes | None, bytes | None]  # page number, lowest allowed key, and the first key beyond
+# page number, lowest key allowed, first key too high
+_Place = tuple[int, bytes | None, bytes | None]
 _Plain = tuple[_Place, Page, bytes]
 
 
@@ -61,7 +62,7 @@ class Bucket:
 
 @dataclass(slots=True)
 class Structure:
-    """Result of the check. ``problems``: the first ones, ``count``: number of all."""
+    """The result of the check. ``problems`` lists only the first of the ``problem_count`` problems."""
 
     pages: int = 0
     reached: int = 0
@@ -73,7 +74,7 @@ class Structure:
 
     @property
     def entries(self) -> int:
-        """Entries of all buckets, without the buckets themselves: called keys by etcdctl up to 3.5."""
+        """The entries of all buckets, not counting the buckets. etcdctl up to 3.5 calls them keys."""
         return sum(bucket.entries for bucket in self.buckets.values())
 
 
@@ -82,7 +83,7 @@ def check(
 ) -> Structure:
     """Check the whole file. ``visitors`` receive the leaf pages of their buckets in order.
 
-    ``tick`` receives the number of visited pages from time to time, and may raise.
+    ``on_progress`` periodically receives the number of visited pages, and may raise.
     """
     return _Walk(file, meta, visitors, tick).whole()
 
@@ -123,7 +124,7 @@ class _Walk:
             self._result.problems.append(sentence)
 
     def _claim(self, number: int, by: str) -> None:
-        """Mark a page as reached. Raises Damaged if it is out of range or already reached."""
+        """Mark a page as reached. Raises ``DamagedDatabase`` if it is out of range or already reached."""
         if not 2 <= number < self._meta.high_water:
             raise Damaged(
                 f"{by} points to page {number}, but the database has pages 2 to {self._meta.high_water - 1}."
@@ -139,8 +140,8 @@ class _Walk:
         first, end = number + 1, number + 1 + header.overflow
         if end > self._meta.high_water:
             raise Damaged(
-                f"Page {number} claims to run over {counted(header.overflow, 'further page')}, "
-                "beyond the end of the database."
+                f"Page {number} claims {counted(header.overflow, 'overflow page')}, "
+                "which would extend beyond the end of the database."
             )
         if end > len(self._marks):
             raise Damaged(f"Page {number} runs beyond the end of the file.")
@@ -156,7 +157,7 @@ class _Walk:
             raise Damaged(f"Page {number} says it is page {header.id}: zeroed or overwritten.")
         if header.flags not in allowed:
             wanted = " or ".join(KINDS[kind] for kind in allowed)
-            raise Damaged(f"Page {number} is {header.kind} where {wanted} belongs.")
+            raise Damaged(f"Page {number} is {header.kind}, but should be {wanted}.")
         self._extent(number, header)
         self._visited += 1
         if self._visited % _EVERY == 0:
@@ -192,7 +193,7 @@ class _Walk:
     def _children(
         self, number: int, header: Page, data: bytes, low: bytes | None, high: bytes | None
     ) -> list[_Place]:
-        """Children of a branch with their key ranges, last one first."""
+        """Return the children of a branch with their key ranges, last child first."""
         keys, children = branch(self._file, header, data, number)
         _in_order(number, keys, low, high)
         places: list[_Place] = []
@@ -218,6 +219,7 @@ class _Walk:
         batch.clear()
 
     def _together(self, bucket: Bucket, batch: list[_Plain], visit: Visitor | None) -> bool:
+        """Check a batch of leaves in one pass. Return False if they must be checked one by one."""
         if len(batch) < 2 or not bucket.name:
             return False
         page = joined([(header.elements, data) for _, header, data in batch], self._meta.page_size)
@@ -250,7 +252,7 @@ class _Walk:
 
     def _leaf(self, bucket: Bucket, page: Leaf, visit: Visitor | None, where: str) -> None:
         if bucket.name and any(page.flags):
-            raise Damaged(f"{where} holds a bucket inside the bucket; etcd makes none.")
+            raise Damaged(f"{where} contains a nested bucket, which etcd never creates.")
         if visit is not None:
             try:
                 visit(page)
@@ -259,7 +261,7 @@ class _Walk:
         bucket.entries += len(page.keys)
 
     def _buckets(self, page: Leaf) -> None:
-        """A top-level leaf: bucket names with their root pages."""
+        """Record the bucket names and root pages that a top-level leaf lists."""
         if not page.whole:
             raise Damaged("it is far too large for a list of buckets.")
         for at, name in enumerate(page.keys):
@@ -306,17 +308,17 @@ class _Walk:
         if used:
             shown = listed([str(page) for page in used[:5]])
             more = f" and {len(used) - 5} more" if len(used) > 5 else ""
-            self._problem(f"The free list calls pages free that are in use: {shown}{more}.")
+            self._problem(f"The free list includes pages that are in use: {shown}{more}.")
         if complete and (lost := self._marks.count(0)):
-            # After skipped pages this would only repeat their problems.
+            # If pages were skipped earlier, this would only repeat their problems.
             page = self._marks.find(0)
-            self._problem(f"{counted(lost, 'page')} neither in use nor free, the first is page {page}.")
+            self._problem(f"{counted(lost, 'page')} neither in use nor free, starting with page {page}.")
 
     def _free_pages(self, number: int, header: Page) -> array[int]:
         begin = number * self._file.page_size + HEADER
         room = ((header.overflow + 1) * self._file.page_size - HEADER) // 8
         count = header.elements
-        if count == 0xFFFF:  # too many for the field: the first number has the count
+        if count == 0xFFFF:  # too large for the field, so the first entry holds the count
             count = int.from_bytes(self._file.read(begin, 8), "little")
             begin, room = begin + 8, room - 1
         if count > room:
@@ -333,13 +335,13 @@ def _in_order(number: int, keys: list[bytes], low: bytes | None, high: bytes | N
     if not ascending(keys):
         raise Damaged(f"element {first_disorder(keys)} of page {number} is out of order.")
     if keys and ((low is not None and keys[0] < low) or (high is not None and keys[-1] >= high)):
-        raise Damaged(f"Page {number} holds keys that do not belong there by the page above it.")
+        raise Damaged(f"Page {number} holds keys outside the range that its parent page allows.")
 
 
 def leaves(file: PagedFile, meta: Meta, root: int, lengths: array[int] | None = None) -> array[int]:
-    """Leaf pages below a page in order, without reading them. Raises ``Damaged`` for a cycle.
+    """Return the numbers of the leaf pages below ``root`` in order, without reading their contents.
 
-    ``lengths`` receives the length in pages of each branch and leaf.
+    ``lengths`` receives the length in pages of each branch and leaf. Raises ``DamagedDatabase`` for a cycle.
     """
     seen = bytearray(min(meta.high_water, file.size // meta.page_size))
     numbers, waiting = array("Q"), [root]

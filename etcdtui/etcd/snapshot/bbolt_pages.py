@@ -92,10 +92,10 @@ def leaf(file: Pages | None, header: Page, data: bytes, number: int = 0) -> Leaf
 
 
 def joined(pages: Sequence[tuple[int, bytes]], page_size: int) -> Leaf | None:
-    """Parse several plain leaf pages as one; each is (number of elements, bytes).
+    """Parse several plain leaf pages as one. Each page is given as (number of elements, bytes).
 
-    A page has only about a dozen elements, so most of the time would be spent on the overhead for each page.
-    None for unusual pages, which have to be parsed one by one.
+    A page has only about a dozen elements, so the overhead per page would otherwise take most of the time.
+    Returns None for unusual pages, which have to be parsed one by one.
     """
     fields: list[int] = []
     bases: list[int] = []
@@ -137,7 +137,7 @@ def _sparse(
     key_sizes: Sequence[int],
     value_sizes: Sequence[int],
 ) -> Leaf:
-    """Keys and beginnings of values from a page that is too large to read completely."""
+    """Read only the keys and the start of each value from a page that is too large to read completely."""
     pieces, places, at = [], [], 0
     for start, key, value in zip(starts, key_sizes, value_sizes, strict=True):
         length = key + min(value, HEAD)
@@ -156,7 +156,7 @@ def _sparse(
 
 
 def spans(file: Pages, number: int) -> Iterator[tuple[int, int]]:
-    """Offset and length of a leaf page's keys and values in the file, in order."""
+    """Yield the file offset and length of a leaf page's keys and values, in order."""
     base = number * file.page_size
     header = file.header(number)
     if header.flags != LEAF or not header.elements:
@@ -173,7 +173,7 @@ def spans(file: Pages, number: int) -> Iterator[tuple[int, int]]:
 
 
 def varint(data: bytes, at: int) -> tuple[int, int]:
-    """Parse a protobuf varint; returns the value and its end."""
+    """Parse a protobuf varint. Return its value and the offset after it."""
     value = shift = 0
     while True:
         if at >= len(data) or shift > 63:
@@ -186,7 +186,7 @@ def varint(data: bytes, at: int) -> tuple[int, int]:
 
 
 def user_key_end(data: bytes, at: int) -> int:
-    """End of the user key in a stored KeyValue (protobuf field 1) that starts at ``at``."""
+    """Return the end of the user key (protobuf field 1) in the stored KeyValue that starts at ``offset``."""
     if at >= len(data) or data[at] != 0x0A:
         return at
     length, at = varint(data, at + 1)
@@ -194,7 +194,7 @@ def user_key_end(data: bytes, at: int) -> int:
 
 
 def branch(file: Pages, header: Page, data: bytes, number: int) -> tuple[list[bytes], list[int]]:
-    """Separator keys and child page numbers of a branch page."""
+    """Return the separator keys and the child page numbers of a branch page."""
     count, total = header.elements, (header.overflow + 1) * file.page_size
     table = HEADER + HEADER * count
     if count == 0:
@@ -217,17 +217,17 @@ def branch(file: Pages, header: Page, data: bytes, number: int) -> tuple[list[by
 
 
 def ascending(keys: Sequence[bytes]) -> bool:
-    """Whether each key is greater than the previous one."""
+    """Return whether each key is greater than the previous one."""
     return all(map(lt, keys, keys[1:]))
 
 
 def first_disorder(keys: Sequence[bytes]) -> int:
-    """Index of the first key that is not greater than the previous one."""
+    """Return the index of the first key that is not greater than the previous one."""
     return next(at for at, pair in enumerate(pairwise(keys), 1) if not pair[0] < pair[1])
 
 
 def bucket_header(value: bytes) -> tuple[int, int]:
-    """Root page (0 for an inline bucket) and sequence of a bucket."""
+    """Return the root page (0 for an inline bucket) and the sequence number of a bucket."""
     if len(value) < HEADER:
         raise Damaged("the header of a bucket is cut off.")
     root, sequence = _BUCKET.unpack_from(value)
@@ -235,7 +235,7 @@ def bucket_header(value: bytes) -> tuple[int, int]:
 
 
 def inline_leaf(value: bytes) -> Leaf:
-    """The page of an inline bucket, which follows the header in the bucket's value."""
+    """Parse the page of an inline bucket, which follows the header in the bucket's value."""
     page = value[HEADER:]
     if len(page) < HEADER:
         raise Damaged("an inline bucket is cut off.")

@@ -1,8 +1,8 @@
-"""Contents of a snapshot by its keys: kinds, namespaces, single objects, differences.
+"""Reads the contents of a snapshot from its keys: kinds, namespaces, single objects and differences.
 
-Of the values only the user key at the beginning is read. Kubernetes keys start with ``/registry/``, in
-OpenShift with ``/kubernetes.io/`` and ``/openshift.io/``, followed by the group (if it has a dot),
-kind, namespace (if any) and name.
+Only the user key at the start of each value is read. Kubernetes keys start with ``/registry/`` (in OpenShift
+with ``/kubernetes.io/`` or ``/openshift.io/``), followed by the group (if it has a dot), kind, namespace (if
+any) and name.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ DEPTH: Final = 3  # parts of a key that form a prefix, for example /kubernetes.i
 
 
 class Entry(NamedTuple):
-    """A live key. ``revision``: (main, sub) of its last change, ``size``: stored bytes."""
+    """A live key. ``revision`` is the (main, sub) of its last change, and ``size`` is its stored bytes."""
 
     key: bytes
     revision: tuple[int, int]
@@ -39,10 +39,10 @@ class Entry(NamedTuple):
 
 
 class Contents:
-    """A snapshot opened to read its keys. Raises ``Damaged`` and
-    ``Unreadable``; the file must be verified before.
+    """A snapshot that is open for reading its keys. The file must have been verified first.
 
-    Needs one byte of memory for each revision, and eight for each page of keys.
+    Needs one byte of memory for each revision, and eight for each page of keys. Raises ``DamagedDatabase``
+    and ``UnreadableDatabase``.
     """
 
     def __init__(
@@ -80,7 +80,7 @@ class Contents:
         self._meta = valid[0]
         value = next((value for name, value in self._list_buckets() if name == KEYS), None)
         if value is None:
-            raise Damaged(f"{self._file.path.name} has no bucket of keys: it is no database of etcd.")
+            raise Damaged(f"{self._file.path.name} has no key bucket, so it is not an etcd database.")
         if root := bucket_header(value)[0]:
             self._pages = leaves(self._file, self._meta, root)
         else:
@@ -94,7 +94,9 @@ class Contents:
                     yield name, names.data[names.starts[at] + names.key_sizes[at] : names.ends[at]]
 
     def measure_pages(self) -> tuple[int, int]:
-        """Bytes of the database, and of its pages that are not free. etcd nests no buckets."""
+        """Return the size of the database and of its pages in use, in bytes. Assumes no nested buckets, as in
+        etcd.
+        """
         lengths = array("Q", [2])  # the meta pages
         for root in (self._meta.root, *(bucket_header(value)[0] for _, value in self._list_buckets())):
             if root:
@@ -102,16 +104,16 @@ class Contents:
         return self._meta.size, sum(lengths) * self._meta.page_size
 
     def count_entries(self) -> int:
-        """Revisions of all keys."""
+        """Count the revisions of all keys."""
         inline = len(self._inline.keys) if self._inline is not None else 0
         return inline + sum(self._file.header(number).elements for number in self._pages)
 
     def find_last_revision(self) -> int:
-        """Of the last change, also if that was a deletion; 0 without any."""
+        """Return the revision of the last change, even if it was a deletion, or 0 if there is none."""
         return next((revision(max(page.keys))[0] for page in self.backwards() if page.keys), 0)
 
     def _read(self, numbers: Sequence[int]) -> Iterator[Leaf]:
-        """Parse pages of keys in order, plain ones together."""
+        """Parse pages of keys in order. Plain pages are parsed together, which is faster."""
         self.read += len(numbers)
         pages = [(number, *self._file.page(number)) for number in numbers]
         for number, header, _ in pages:
@@ -134,7 +136,7 @@ class Contents:
             yield from self._read(self._pages[first : first + _BATCH])
 
     def backwards(self) -> Iterator[Leaf]:
-        """The pages of keys, from the newest revisions to the oldest."""
+        """Yield the pages of keys, from the newest revisions to the oldest."""
         for end in range(len(self._pages), 0, -_BATCH):
             self._check()
             yield from reversed(list(self._read(self._pages[max(0, end - _BATCH) : end])))
@@ -143,7 +145,7 @@ class Contents:
 
     def _check(self) -> None:
         if self._cancelled is not None and self._cancelled():
-            raise Cancelled(f"The look into {self._file.path.name} was stopped.")
+            raise Cancelled(f"Reading {self._file.path.name} was stopped.")
 
     def _living(self) -> bytearray:
         if self._marks is None:
@@ -151,11 +153,11 @@ class Contents:
         return self._marks
 
     def live(self) -> Iterator[Entry]:
-        """Live keys in the order of their last changes, read on demand."""
+        """Yield the live keys in the order of their last changes, reading them on demand."""
         return (entry for entry, _, _ in self._locate_live())
 
     def read_live(self, wanted: Callable[[Entry], bool]) -> Iterator[tuple[Entry, bytes]]:
-        """The wanted ones of them, each with the value that its client wrote."""
+        """Yield each live key that ``is_wanted`` accepts, with the value that its client wrote."""
         for entry, page, place in self._locate_live():
             if wanted(entry):
                 if page.whole:
@@ -178,7 +180,7 @@ class Contents:
                         yield Entry(keys[place], (main, sub), page.value_sizes[place]), page, place
 
     def values(self, revisions: Iterable[tuple[int, int]]) -> Iterator[bytes]:
-        """Complete stored values at these revisions: etcd's KeyValue as protobuf."""
+        """Yield the complete stored value (etcd's KeyValue as protobuf) at each of these revisions."""
         for main, sub in revisions:
             self._check()
             name = main.to_bytes(8, "big") + b"_" + sub.to_bytes(8, "big")
@@ -188,7 +190,7 @@ class Contents:
                 yield stored(self._file, self._pages, name)
 
     def newest(self, key: bytes) -> bytes:
-        """Stored value of a key's last change; empty if the key does not exist.
+        """Return the stored value of a key's last change, or empty bytes if the key does not exist.
 
         The search starts at the newest revision, so it is fast for frequently changed keys.
         """
@@ -200,7 +202,7 @@ class Contents:
         return b""
 
     def summary(self) -> Summary:
-        """Counts by kind, namespace and prefix, with the sizes of live values."""
+        """Count the live keys and the sizes of their values by kind, namespace and prefix."""
         kinds: dict[tuple[str, str], list[int]] = {}
         spaces: dict[str, list[int]] = {}
         prefixes: dict[bytes, list[int]] = {}
@@ -230,7 +232,7 @@ class Contents:
         )
 
     def find(self, wanted: str) -> tuple[Entry, ...]:
-        """Live keys that match ``wanted``: a key (``/…``), or ``kind namespace/name``."""
+        """Return the live keys that match ``query``, which is a key (``/…``) or ``kind namespace/name``."""
         if wanted.startswith("/"):
             key = wanted.encode()
             return tuple(entry for entry in self.live() if entry.key == key)

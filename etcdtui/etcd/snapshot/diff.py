@@ -1,8 +1,8 @@
-"""Compares two snapshots by keys and with limited memory.
+"""Compares two snapshots key by key, with limited memory.
 
-With a common history a revision is the same write in both. Both lists are sorted by revision and walked in
-parallel; only entries missing in one of them are kept. Without a common history these are all entries, so
-their number is limited by ``MOST``.
+If the snapshots share a history, a revision is the same write in both. Both lists are sorted by revision and
+walked in parallel, and only entries that are missing from one of them are kept. Without a shared history that
+means all entries, so their number is limited by ``MAX_DIFFERING_KEYS``.
 """
 
 from __future__ import annotations
@@ -17,15 +17,15 @@ from etcdtui.model.backups.contents import Change, Comparison
 from etcdtui.refusals import Refusal
 from etcdtui.text import grouped
 
-MOST: Final = 500_000  # maximum number of differing keys in memory
+MOST: Final = 500_000
 
 
 def compare(
     before: Path, after: Path, *, cancelled: Callable[[], bool] | None = None, most: int = MOST
 ) -> Comparison:
-    """Differences from ``before`` to ``after``.
+    """Return the differences from ``before`` to ``after``.
 
-    Raises ``NotAllowed`` for too many differences, ``Damaged`` and ``Unreadable``.
+    Raises ``NotAllowed`` for too many differences, ``DamagedDatabase`` and ``UnreadableDatabase``.
     """
     with Contents(before, cancelled=cancelled) as old, Contents(after, cancelled=cancelled) as new:
         return compare_entries(old.live(), new.live(), most)
@@ -34,7 +34,7 @@ def compare(
 def compare_entries(
     before: Iterable[Entry], after: Iterable[Entry], most: int = MOST, *, exact: bool = True
 ) -> Comparison:
-    """The same for results of ``Contents.live``. Unless ``exact``, sub-revisions are ignored."""
+    """Compare two sequences of live keys. Sub-revisions are ignored unless ``exact`` is set."""
     gone: dict[bytes, tuple[int, int]] = {}
     came: dict[bytes, tuple[int, int]] = {}
     unchanged = 0
@@ -47,16 +47,18 @@ def compare_entries(
         if new is not None:
             came[new.key] = new.revision
         _bounded(gone, came, most)
-    for key in [] if exact else [key for key in gone if key in came and gone[key][0] == came[key][0]]:
-        del gone[key], came[key]
-        unchanged += 1
+    if not exact:
+        same_revision = [key for key in gone if key in came and gone[key][0] == came[key][0]]
+        for key in same_revision:
+            del gone[key], came[key]
+            unchanged += 1
     return _comparison(gone, came, unchanged)
 
 
 def _bounded(gone: dict[bytes, tuple[int, int]], came: dict[bytes, tuple[int, int]], most: int) -> None:
     if len(gone) + len(came) > most:
         raise NotAllowed(
-            f"More than {grouped(most)} keys differ: these are hardly of one cluster.",
+            f"More than {grouped(most)} keys differ, so these are probably not from the same cluster.",
             "Compare their contents by kind and namespace instead.",
             code=Refusal.OVER_LIMIT,
         )
@@ -85,7 +87,7 @@ def _changes(
 def _side_by_side(
     before: Iterator[Entry], after: Iterator[Entry]
 ) -> Iterator[tuple[Entry | None, Entry | None]]:
-    """Entries with the same revision in pairs, others alone."""
+    """Yield entries with the same revision as a pair, and any other entry paired with None."""
     old, new = next(before, None), next(after, None)
     while old is not None or new is not None:
         if new is None or (old is not None and old.revision < new.revision):

@@ -40,7 +40,7 @@ class Collected:
         self.may_be_encrypted = False
 
     def visitors(self) -> dict[bytes, Callable[[Leaf], None]]:
-        """Functions that receive the pages of each bucket."""
+        """Return, for each bucket, the function that receives its pages."""
         return {name: self._reader(name) for name in READ} | {KEYS: self._keys}
 
     def _keys(self, page: Leaf) -> None:
@@ -58,11 +58,11 @@ class Collected:
 
         def page(leaf: Leaf) -> None:
             if len(content) + len(leaf.keys) > MOST:
-                raise Damaged(f"more than {MOST} entries are no longer believable here.")
+                raise Damaged(f"more than {MOST} entries are implausible for this bucket.")
             for at, key in enumerate(leaf.keys):
                 begin, size = leaf.starts[at] + leaf.key_sizes[at], leaf.value_sizes[at]
                 if not leaf.whole and size > HEAD:
-                    raise Damaged(f"an entry of {size} bytes is no longer believable here.")
+                    raise Damaged(f"an entry of {size} bytes is implausible for this bucket.")
                 content[key] = leaf.data[begin : begin + size]
 
         return page
@@ -74,7 +74,7 @@ class Collected:
 def facts(
     meta: Meta, structure: Structure, collected: Collected, live: int
 ) -> tuple[SnapshotFacts, list[str]]:
-    """Cluster facts from the file, and sentences about unreadable ones."""
+    """Return the cluster facts in the file, and a message for each fact that could not be read."""
     unreadable: list[str] = []
 
     def read(value: Callable[[], _T], otherwise: _T) -> _T:
@@ -126,23 +126,22 @@ def facts(
 
 
 def openshift(file: PagedFile, structure: Structure, collected: Collected) -> ClusterVersion:
-    """The live ClusterVersion object; empty if there is none or the file is too damaged."""
+    """Return the live ClusterVersion object, or an empty one if there is none or the file is too damaged."""
     name, bucket = collected.cluster_version, structure.buckets.get(KEYS)
     if len(name) != PLAIN or bucket is None or structure.count:  # a longer name is a tombstone
         return ClusterVersion()
     try:
-        value = (
-            stored(file, bucket.leaves, name)
-            if bucket.root
-            else stored_inline(inline_leaf(bucket.inline), name)
-        )
+        if bucket.root:
+            value = stored(file, bucket.leaves, name)
+        else:
+            value = stored_inline(inline_leaf(bucket.inline), name)
         return cluster_version.parse_value(fields_of(value)[1][5])
     except Damaged:
         return ClusterVersion()
 
 
 def number(content: dict[bytes, bytes], name: bytes) -> int | None:
-    """A number of 8 bytes; None if missing."""
+    """Parse an 8-byte number. Return None if the entry is missing."""
     value = content.get(name)
     if value is None:
         return None
@@ -157,7 +156,7 @@ def compaction(content: dict[bytes, bytes], name: bytes) -> int | None:
 
 
 def raft_members(content: dict[bytes, bytes]) -> tuple[tuple[int, ...], tuple[int, ...]]:
-    """Voters and learners in the raft configuration (etcd 3.5 and newer)."""
+    """Return the IDs of the voters and the learners in the raft configuration (etcd 3.5 and newer)."""
     value = content.get(b"confState")
     if value is None:
         return (), ()
@@ -166,7 +165,7 @@ def raft_members(content: dict[bytes, bytes]) -> tuple[tuple[int, ...], tuple[in
 
 
 def members(content: dict[bytes, bytes]) -> tuple[Member, ...]:
-    """Members by name, as in etcdctl."""
+    """Parse the members and sort them by name, as etcdctl does."""
     result = []
     for key, value in content.items():
         hexadecimal = clean(key.decode("ascii", "backslashreplace"), 40)
@@ -187,7 +186,7 @@ def removed(content: dict[bytes, bytes]) -> tuple[int, ...]:
 
 
 def alarms(content: dict[bytes, bytes]) -> tuple[Alarm, ...]:
-    """An alarm's key is a protobuf AlarmMember: 1 member ID, 2 kind."""
+    """Parse the alarms. Each key is a protobuf AlarmMember (field 1 is the member ID, 2 the kind)."""
     result = []
     for key in content:
         fields, at = {1: 0, 2: 0}, 0
@@ -209,7 +208,7 @@ def _hex(key: bytes) -> int:
     try:
         return int(key.decode("ascii"), 16)
     except ValueError as exc:
-        raise Damaged(f"{clean(repr(key), 40)} is no member ID.") from exc
+        raise Damaged(f"{clean(repr(key), 40)} is not a member ID.") from exc
 
 
 def _json(value: bytes, what: str) -> dict[str, object]:

@@ -1,4 +1,4 @@
-"""Progress of a member's database, read from a few pages whatever its size.
+"""Finds out how far a member's database has advanced, by reading a few pages whatever its size.
 
 Only the path to the last revision and the small buckets are read, so this works for files on other machines.
 It verifies nothing; for that see ``verify``.
@@ -14,15 +14,16 @@ from etcdtui.etcd.snapshot.meta_buckets import KEYS, compaction, members, number
 from etcdtui.etcd.snapshot.revisions import revision
 from etcdtui.model.advice.surviving_data import Position
 
-DEEPEST = 16  # maximum levels of a page tree; a database of 8 GiB has five
-MOST = 64  # maximum pages read from a small bucket
+DEEPEST = 16  # a database of 8 GiB has five levels
+MOST = 64
 
 
 def position(pages: Pages) -> Position:
-    """Position in the last complete transaction. Raises Damaged, Overtaken, and the errors of ``pages``.
+    """Return the position as of the last complete transaction.
 
-    bbolt never overwrites pages of its last transaction. So the pages are consistent
-    if there is no newer one afterwards.
+    bbolt never overwrites the pages of its last transaction, so the pages are consistent if no newer
+    transaction exists afterwards. Raises ``DamagedDatabase``, ``ConcurrentWrite``, and the errors of
+    ``pages``.
     """
     valid, problems = metas(pages)
     if not valid:
@@ -59,7 +60,7 @@ def _check_unchanged(pages: Pages, meta: Meta) -> None:
 
 
 class Overtaken(Damaged):
-    """A newer transaction was completed meanwhile: read again."""
+    """A newer transaction was committed during the read. The caller should read again."""
 
 
 def _bucket(pages: Pages, buckets: dict[bytes, bytes], name: bytes) -> dict[bytes, bytes]:
@@ -71,12 +72,12 @@ def _bucket(pages: Pages, buckets: dict[bytes, bytes], name: bytes) -> dict[byte
 
 
 def _entries(pages: Pages, root: int, inline: bytes) -> dict[bytes, bytes]:
-    """All entries of a small bucket."""
+    """Return all entries of a small bucket."""
     content: dict[bytes, bytes] = {}
     leaves: Iterator[Leaf] = _leaves(pages, root) if root else iter((inline_leaf(inline),))
     for count, page in enumerate(leaves):
         if count >= MOST or not page.whole:
-            raise Damaged("a small bucket is larger than can be believed.")
+            raise Damaged("a bucket that should be small is implausibly large.")
         for at, key in enumerate(page.keys):
             begin = page.starts[at] + page.key_sizes[at]
             content[key] = page.data[begin : begin + page.value_sizes[at]]
@@ -95,7 +96,7 @@ def _leaves(pages: Pages, root: int, depth: int = 0) -> Iterator[Leaf]:
 
 
 def _last_revision(pages: Pages, value: bytes | None) -> int:
-    """Revision of the last entry in the key bucket; 0 if empty."""
+    """Return the revision of the last entry in the key bucket, or 0 if the bucket is empty."""
     if value is None:
         return 0
     root, _ = bucket_header(value)
@@ -111,4 +112,4 @@ def _last_leaf(pages: Pages, root: int) -> Leaf:
         if header.flags == LEAF:
             return leaf(pages, header, data, root)
         root = branch(pages, header, data, root)[1][-1]
-    raise Damaged(f"page {root} is none of the tree of keys.")
+    raise Damaged(f"page {root} does not belong to the key bucket.")

@@ -4,13 +4,13 @@ An entry's name is its revision: 8 bytes main, ``_``, 8 bytes sub, big endian, f
 deletion (tombstone). Its value is a protobuf KeyValue, whose first field is the user key. So entries are in
 the order of their writes. Source: etcd's mvcc/revision.go.
 
-A restore with ``--bump-revision`` adds an entry with an empty value at the raised revision. This
+A restore with ``--bump-revision`` adds an entry with an empty value at the raised revision. This bump
 marker is not a key, and no request reads it. It is not a tombstone and has sub 0. A compaction up to
 it is scheduled immediately, which removes all but the newest marker. Any other empty value is damage.
 Source: etcdutl's snapshot package.
 
 User keys are identified by Python's 64-bit hash, which keeps the set small: among a million keys a collision
-has a probability of 3e-8. If there are too many keys for one set, they are counted in shares.
+has a probability of 3e-8. If there are too many keys for one set, they are counted in shards.
 """
 
 from __future__ import annotations
@@ -24,16 +24,16 @@ from etcdtui.etcd.snapshot.bbolt import Damaged
 from etcdtui.etcd.snapshot.bbolt_pages import Leaf, varint
 from etcdtui.text import grouped
 
-PLAIN: Final = 17  # bytes of a revision
+PLAIN: Final = 17  # length of an entry's name
 TOMBSTONE: Final = 18
-LIMIT: Final = 1 << 20  # maximum number of keys in memory: some 80 MB
-_MARK: Final = hash(b"")  # stands for the key of a raise marker
+LIMIT: Final = 1 << 20  # about 80 MB
+_MARK: Final = hash(b"")  # stands for the key of a bump marker
 
 
 def revision(name: bytes) -> tuple[int, int]:
-    """Main and sub revision in an entry's name."""
+    """Return the main and the sub revision in an entry's name."""
     if len(name) not in (PLAIN, TOMBSTONE) or name[8:9] != b"_" or name[17:] not in (b"", b"t"):
-        raise Damaged(f"the bucket of keys holds an entry that is no revision: {name[:24]!r}.")
+        raise Damaged(f"the key bucket holds an entry that is not a revision: {name[:24]!r}.")
     return int.from_bytes(name[:8], "big"), int.from_bytes(name[9:17], "big")
 
 
@@ -48,11 +48,11 @@ def _well_named(page: Leaf) -> bool:
 
 
 def user_keys(page: Leaf) -> list[bytes]:
-    """User key of each entry on a page of the bucket ``key``; empty for a raise marker."""
+    """Return the user key of each entry on a page of the bucket ``key``. A bump marker has an empty key."""
     if not page.keys:
         return []
     if not _well_named(page):
-        revision(next(key for key in page.keys if _misnamed(key)))
+        revision(next(key for key in page.keys if _misnamed(key)))  # raises for the invalid name
     data, places, sizes = page.data, page.values_at, page.value_sizes
     if min(sizes) >= 2:
         # itemgetter reads the first bytes of all values at C speed.
@@ -86,41 +86,41 @@ def _user_key(name: bytes, data: bytes, at: int, size: int) -> bytes:
     if size == 0 and len(name) == PLAIN and revision(name)[1] == 0:
         return b""
     if size < 2 or data[at : at + 1] != b"\x0a":
-        raise Damaged("an entry of the bucket of keys does not begin with a key.")
+        raise Damaged("an entry in the key bucket does not start with a key.")
     length, begin = varint(data, at + 1)
     if begin + length > at + size or begin + length > len(data):
-        raise Damaged("the key of an entry runs beyond the entry.")
+        raise Damaged("the key of an entry extends beyond the end of the entry.")
     if length == 0:
-        raise Damaged("the key of an entry of the bucket of keys is empty.")
+        raise Damaged("an entry in the key bucket has an empty key.")
     return data[begin : begin + length]
 
 
 def misplaced(marks: Sequence[int], finished: int | None, scheduled: int | None) -> list[str]:
-    """Sentences about empty entries that cannot be raise ``marks``, given the compactions."""
+    """Return messages about empty entries that cannot be bump markers, given the compaction revisions."""
     asked, done = max(finished or 0, scheduled or 0), finished or 0
     known = "etcd leaves an empty entry only where a restore raised the revision"
     if marks and marks[-1] > asked:
-        return [f"The entry of revision {grouped(marks[-1])} is empty; {known}, and compacts up to there."]
+        return [f"The entry of revision {grouped(marks[-1])} is empty; {known}, and then compacts up to it."]
     if len(marks) > 1 and marks[1] <= done:
         both = f"{grouped(marks[0])} and {grouped(marks[1])}"
         return [
-            f"The entries of revisions {both} are empty; {known}, and a compaction leaves but the newest."
+            f"The entries of revisions {both} are empty; {known}, and a compaction keeps only the newest."
         ]
     return []
 
 
 class LiveCounter:
-    """Counts live keys; receives the pages in the order of revisions.
+    """Counts live keys. It must receive the pages in the order of their revisions.
 
-    Above ``limit`` keys it continues with half of them, then a quarter and so on (by hash). ``shares`` is
-    then the number of passes needed, including this one.
+    Above ``limit`` keys it continues with half of them, then a quarter and so on, chosen by hash.
+    ``shard_count`` is then the number of passes needed, including this one.
     """
 
     def __init__(self, share: int = 0, shares: int = 1, limit: int = LIMIT) -> None:
         self.share, self.shares, self._limit = share, shares, limit
         self._alive: set[int] = set()
         self.tombstones = 0
-        self.marks: list[int] = []  # revisions of the first two raise markers and of the last one
+        self.marks: list[int] = []  # the first two bump markers and the last one
 
     def page(self, leaf: Leaf) -> Sequence[bytes]:
         """Count the keys of a page, and return them."""
@@ -152,20 +152,21 @@ class LiveCounter:
 
     @property
     def alive(self) -> int:
-        """Live keys of this share."""
+        """The number of live keys in this shard."""
         return len(self._alive) - self.raised
 
     @property
     def raised(self) -> bool:
-        """Whether a raise marker was found; it belongs to the first share."""
+        """Whether a bump marker was found. It always belongs to the first shard."""
         return _MARK in self._alive
 
 
 def live_marks(backwards: Callable[[], Iterable[Leaf]], count: int, limit: int = LIMIT) -> bytearray:
-    """One byte for each entry in the order of revisions: 1 for the newest entry of a live key.
+    """Return one byte for each entry in the order of revisions, which is 1 for the newest entry of a live
+    key.
 
-    ``backwards`` returns the pages of keys from last to first, ``count`` is the number of entries. In this
-    order the first entry found for a key is its newest.
+    ``iter_pages_backwards`` returns the pages of keys from last to first, so the first entry found for a key
+    is its newest. ``count`` is the number of entries.
     """
     marks = bytearray(count)
     shares = 1
@@ -178,7 +179,7 @@ def live_marks(backwards: Callable[[], Iterable[Leaf]], count: int, limit: int =
             hashes = list(map(hash, user_keys(page)))
             begin = end - len(hashes)
             if begin < 0:
-                raise Damaged("The bucket of keys holds more entries than were counted.")
+                raise Damaged("The key bucket holds more entries than were counted.")
             fresh = set(hashes)
             if shares == 1 and len(fresh) == len(hashes) and fresh.isdisjoint(seen):
                 # All keys are new: the usual page of a compacted database.

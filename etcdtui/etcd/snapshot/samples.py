@@ -32,9 +32,10 @@ class Sample:
 def sampled(
     path: Path, count: int, *, seed: int = 0, cancelled: Callable[[], bool] | None = None
 ) -> tuple[Sample, ...]:
-    """``count`` random keys (by ``seed``), and the first, the last and the most recently changed one.
+    """Return ``count`` random keys, plus the first, the last and the most recently changed key.
 
-    Sorted by key. Raises Damaged, Unreadable, Cancelled.
+    ``seed`` determines the choice, and the result is sorted by key. Raises ``DamagedDatabase``,
+    ``UnreadableDatabase`` and ``Cancelled``.
     """
     with Contents(path, cancelled=cancelled) as contents:
         chosen = {entry.revision: entry for entry in _chosen(contents.live(), count, seed)}
@@ -61,7 +62,7 @@ def _chosen(entries: Iterator[Entry], count: int, seed: int) -> list[Entry]:
 
 
 def sample_of(value: bytes) -> Sample:
-    """Sample of a stored KeyValue. Raises Damaged."""
+    """Parse a stored KeyValue into a sample. Raises ``DamagedDatabase``."""
     numbers, texts = fields_of(value)
     digest = hashlib.sha256(texts[5]).hexdigest()
     return Sample(texts[1], numbers[2], numbers[3], numbers[4], numbers[6], digest)

@@ -1,7 +1,8 @@
 """Measures what fills a snapshot, in one pass from its newest revision to its oldest.
 
 In that order the first entry of a key is its present value, and all others are history. A snapshot with more
-entries than ``LIMIT`` is measured in shares of its keys, a pass for each, so that memory stays bounded.
+entries than ``MAX_ENTRIES_PER_PASS`` is measured in shards of its keys, with one pass for each shard, so that
+memory stays bounded.
 """
 
 from __future__ import annotations
@@ -18,16 +19,20 @@ from etcdtui.etcd.snapshot.revisions import PLAIN, user_keys
 from etcdtui.model.backups.contents import ROOTS, key_name
 from etcdtui.model.space import Group, KeySize, Space
 
-LIMIT: Final = 1 << 19  # entries of one pass: some 100 MB at worst
-FOLDERS: Final = 100_000  # that are told apart; further ones count as other keys
-TOP: Final = 20  # single keys in each list
+LIMIT: Final = 1 << 19  # about 100 MB at worst
+FOLDERS: Final = 100_000  # further prefixes count as "other keys"
+TOP: Final = 20  # length of each list of single keys
 OTHER: Final = "other keys"
 
 
 def measure_space(
     path: Path, progress: Callable[[int, int], None], cancelled: Callable[[], bool], limit: int = LIMIT
 ) -> Space:
-    """``progress`` receives pages read and their total. Raises Damaged, Unreadable, Cancelled."""
+    """Measure what takes up the space in a snapshot.
+
+    ``progress`` receives the number of pages read and the total. Raises ``DamagedDatabase``,
+    ``UnreadableDatabase`` and ``Cancelled``.
+    """
     tally = _Tally()
     with Contents(path, cancelled=cancelled) as contents:
         shares = contents.count_entries() // limit + 1
@@ -53,7 +58,7 @@ def measure_space(
 
 
 class _Tally:
-    """Counts by folder, a key up to its last slash: parsing each key would take most of the time."""
+    """Counts by prefix (a key up to its last slash), because parsing each key would take most of the time."""
 
     def __init__(self) -> None:
         self.folders: dict[bytes, list[int]] = {}  # live keys, their bytes, bytes of history
@@ -61,7 +66,7 @@ class _Tally:
         self.rewritten: list[tuple[int, int, bytes]] = []
 
     def add(self, entries: Iterable[tuple[bytes, int, int]]) -> None:
-        """All entries of some keys, newest first: the key, and the sizes of revision and value."""
+        """Add all entries of some keys, newest first. An entry is (key, size of revision, size of value)."""
         folders, largest = self.folders, self.largest
         seen: set[int] = set()
         older: dict[bytes, tuple[int, int]] = {}

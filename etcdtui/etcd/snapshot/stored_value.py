@@ -9,13 +9,14 @@ from typing import Final
 from etcdtui.etcd.snapshot.bbolt import Damaged, Pages
 from etcdtui.etcd.snapshot.bbolt_pages import Leaf, leaf, spans, varint
 
-MOST: Final = 1 << 30  # maximum size of a value in bytes
+MOST: Final = 1 << 30
 
 
 def stored(file: Pages, pages: Sequence[int], name: bytes) -> bytes:
-    """Complete stored value of the revision ``name``, whatever its size.
+    """Return the complete stored value of the revision ``name``, whatever its size.
 
-    ``pages``: leaves of the bucket in the order of revisions. Raises Damaged, Unreadable.
+    ``pages`` are the leaves of the bucket in the order of revisions. Raises ``DamagedDatabase`` and
+    ``UnreadableDatabase``.
     """
 
     def read(number: int) -> Leaf:
@@ -32,7 +33,7 @@ def stored(file: Pages, pages: Sequence[int], name: bytes) -> bytes:
 
 
 def stored_inline(page: Leaf, name: bytes) -> bytes:
-    """The same for an inline bucket. Raises Damaged."""
+    """Return the stored value of the revision ``name`` from an inline bucket. Raises ``DamagedDatabase``."""
     place = place_of(page, name)
     return page.data[page.starts[place] + page.key_sizes[place] : page.ends[place]]
 
@@ -45,10 +46,10 @@ def place_of(page: Leaf, name: bytes) -> int:
 
 
 def fields_of(value: bytes) -> tuple[dict[int, int], dict[int, bytes]]:
-    """Numbers and strings of a KeyValue by field: 1 key, 2 create revision, 3 mod
-    revision, 4 version, 5 value, 6 lease.
+    """Return the numbers and the strings of a KeyValue, each by field number.
 
-    Raises Damaged.
+    The fields are 1 key, 2 create revision, 3 mod revision, 4 version, 5 value and 6 lease. Raises
+    ``DamagedDatabase``.
     """
     numbers, texts, at = {2: 0, 3: 0, 4: 0, 6: 0}, {1: b"", 5: b""}, 0
     while at < len(value):
@@ -59,9 +60,9 @@ def fields_of(value: bytes) -> tuple[dict[int, int], dict[int, bytes]]:
         elif kind == 2:
             length, at = varint(value, at)
             if length > min(MOST, len(value) - at):
-                raise Damaged("a value runs beyond its entry.")
+                raise Damaged("a value extends beyond the end of its entry.")
             texts[field] = value[at : at + length]
             at += length
         else:
-            raise Damaged("an entry of the bucket of keys is not readable.")
+            raise Damaged("an entry in the key bucket is not readable.")
     return numbers, texts

@@ -36,7 +36,7 @@ from etcdtui.model.backups.verification import (
 )
 from etcdtui.text import counted, grouped, listed
 
-TRAILER: Final = 32  # bytes of the SHA-256 after the database
+TRAILER: Final = 32  # the SHA-256 after the database
 Progress = Callable[[int, int], None]  # bytes done, bytes in total
 
 
@@ -55,9 +55,9 @@ class _Watch:
         self._hashed = hashed
 
     def at(self, walked: int) -> None:
-        """Report ``walked`` bytes of the structure as checked."""
+        """Report ``checked_bytes`` of the structure as checked. Raises ``Cancelled``."""
         if self._cancelled is not None and self._cancelled():
-            raise Cancelled(f"The proof of {self._file.path.name} was stopped.")
+            raise Cancelled(f"The verification of {self._file.path.name} was stopped.")
         self._walked = min(max(self._walked, walked), self._file.size)
         self._tell(self._hashed() + self._walked)
 
@@ -102,7 +102,7 @@ class _Hashing:
             self._failed = exc
 
     def result(self, watch: _Watch) -> tuple[bytes, bytes, str]:
-        """Computed digest, stored digest, and the digest of the whole file."""
+        """Return the computed digest, the stored digest, and the digest of the whole file."""
         while self._thread.is_alive():
             watch.at(0)
             self._thread.join(0.05)
@@ -124,9 +124,9 @@ def prove(
 ) -> Proof:
     """Verify a snapshot file.
 
-    Damage is reported in the checks. Raises ``Unreadable`` if the file cannot be read or is
-    compressed, and ``Cancelled``. ``etcd_hash`` adds the checksum of ``snapshot status``, which
-    takes about ten seconds for a gigabyte.
+    Damage is reported in the checks. Raises ``UnreadableDatabase`` if the file cannot be read or is
+    compressed, and ``Cancelled``. ``etcd_hash`` adds the checksum of ``snapshot status``, which takes about
+    ten seconds per gigabyte.
     """
     with PagedFile(path) as file:
         file.refuse_packed()
@@ -147,9 +147,9 @@ def prove(
         sha256, digest = _digest(file, meta, hashing, watch)
         length, kind = _length(file, meta), _kind(file, valid, digest.ok)
         if kind is not FileKind.SNAPSHOT:
-            length = Check("length", Outcome.OK, "All pages of the database are there.")
+            length = Check("length", Outcome.OK, "All pages of the database are present.")
             if digest.ok:
-                digest = Check(ADDED_DIGEST, Outcome.OK, "It holds, but etcd did not write it.")
+                digest = Check(ADDED_DIGEST, Outcome.OK, "It matches, but etcd did not write it.")
             else:
                 digest = Check("digest", Outcome.NOT_APPLICABLE, "There is none.")
         checks = (length, digest, _metas(valid, problems, kind), *later, unchanged(file))
@@ -169,9 +169,7 @@ def _length(file: PagedFile, meta: Meta | None) -> Check:
         return Check(name, Outcome.NOT_APPLICABLE, "Not checked: the file has no valid meta page.")
     wanted = meta.size + TRAILER
     if file.size == wanted:
-        text = (
-            f"{counted_grouped(meta.high_water, 'page')} of {meta.page_size} bytes and the digest, no more."
-        )
+        text = f"Exactly {counted_grouped(meta.high_water, 'page')} of {meta.page_size} bytes and the digest."
         return Check(name, Outcome.OK, text)
     if file.size == meta.size:
         return Check(name, Outcome.FAILED, "The last 32 bytes, the digest, are missing.")
@@ -183,18 +181,19 @@ def _length(file: PagedFile, meta: Meta | None) -> Check:
 
 
 def _kind(file: PagedFile, valid: list[Meta], sealed: bool) -> FileKind:
-    """What the file is, by how bbolt writes. ``sealed``: it ends with its digest."""
+    """Tell a snapshot from a copy of a database file, based on how bbolt writes each of them."""
     length = file.size - TRAILER * sealed
     if len(valid) < 2 or length < valid[0].size or length % valid[0].page_size:
         return FileKind.SNAPSHOT
     newer, older = valid
     if newer.page or not _agree(newer, older):  # a snapshot writes the same meta page twice, the newer first
         return FileKind.COPY
-    # A clean stop may leave the same, but a database file has its even transactions in page 0.
+    # A clean stop can leave the same meta pages, but a database file has its even transactions in page 0.
     named = file.path.name.endswith(".db") or "snapshot" in file.path.name.lower()
     if not sealed and (newer.txid % 2 or named):
         return FileKind.SNAPSHOT
-    if length > newer.size:  # room that bbolt reserved is empty; a padded snapshot has its digest there
+    # bbolt's reserved space is empty, but a padded snapshot has its digest there
+    if length > newer.size:
         return FileKind.SNAPSHOT if any(file.read(newer.size, TRAILER)) else FileKind.COPY
     return FileKind.SNAPSHOT if sealed else FileKind.COPY_OR_CUT
 
@@ -215,23 +214,23 @@ def _metas(valid: list[Meta], problems: list[str], layout: FileKind) -> Check:
 
 
 def _digest(file: PagedFile, meta: Meta | None, hashing: _Hashing, watch: _Watch) -> tuple[str, Check]:
-    """SHA-256 of the whole file, and the check of the stored digest."""
+    """Return the SHA-256 of the whole file, and the check of the stored digest."""
     name = "digest"
     try:
         computed, trailer, whole = hashing.result(watch)
     except Damaged as damage:
         return "", Check(name, Outcome.FAILED, damage.message)
     if computed == trailer:
-        return whole, Check(name, Outcome.OK, f"The sha256 behind the database holds: {trailer.hex()}.")
+        return whole, Check(name, Outcome.OK, f"The sha256 after the database matches: {trailer.hex()}.")
     if file.size % 512 != TRAILER or (meta is not None and file.size <= meta.size):
-        text = "There is no sha256 behind the database. If this is a copy of member/snap/db, call it db."
+        text = "There is no sha256 after the database. If this is a copy of member/snap/db, name it db."
     else:
-        text = "The sha256 behind the database does not fit: bytes were changed after the snapshot was taken."
+        text = "The sha256 after the database does not match. The snapshot was modified after it was taken."
     return whole, Check(name, Outcome.FAILED, text)
 
 
 def _walk(file: PagedFile, meta: Meta, watch: _Watch) -> tuple[Structure, SnapshotFacts, list[str]]:
-    """Structure, cluster facts, and sentences about unreadable ones."""
+    """Return the structure, the cluster facts, and a message for each fact that could not be read."""
     collected = Collected()
     structure = check(file, meta, collected.visitors(), lambda pages: watch.at(pages * meta.page_size))
     live = _live(file, structure, collected.counter, watch)
@@ -240,7 +239,7 @@ def _walk(file: PagedFile, meta: Meta, watch: _Watch) -> tuple[Structure, Snapsh
 
 
 def _live(file: PagedFile, structure: Structure, first: LiveCounter, watch: _Watch) -> int:
-    """Number of live keys. If they exceed the memory limit, the rest is counted in further passes."""
+    """Count the live keys. If they exceed the memory limit, the rest are counted in further passes."""
     alive, bucket = first.alive, structure.buckets.get(KEYS)
     if bucket is None or structure.count:
         return alive
@@ -256,7 +255,9 @@ def _live(file: PagedFile, structure: Structure, first: LiveCounter, watch: _Wat
 def _structure(structure: Structure) -> Check:
     if structure.count:
         more = structure.count - len(structure.problems)
-        details = (*structure.problems[1:], *([f"And {counted(more, 'further problem')}."] if more else []))
+        details = tuple(structure.problems[1:])
+        if more:
+            details += (f"And {counted(more, 'further problem')}.",)
         return Check("structure", Outcome.FAILED, structure.problems[0], details)
     text = (
         f"{counted_grouped(structure.reached, 'page')} in use, each reached once and in order; "
@@ -268,15 +269,14 @@ def _structure(structure: Structure) -> Check:
 def _cluster(structure: Structure, known: SnapshotFacts, problems: list[str]) -> Check:
     """Check that it is an etcd database with known members."""
     name = "cluster"
-    if missing := [
-        bucket.decode() for bucket in (KEYS, b"meta", b"members") if bucket not in structure.buckets
-    ]:
-        problems = [f"It has no bucket {listed(missing)}: this is no database of etcd.", *problems]
+    missing = [bucket.decode() for bucket in (KEYS, b"meta", b"members") if bucket not in structure.buckets]
+    if missing:
+        problems = [f"It has no bucket {listed(missing)}, so it is not an etcd database.", *problems]
     elif not known.members and not problems:
-        problems = ["It names no member of a cluster."]
+        problems = ["It lists no cluster members."]
     elif known.revisions and known.consistent_index is None and not problems:
         # Before the first write etcd 3.4 does not store it.
-        problems = ["It does not tell raft's position (consistent_index)."]
+        problems = ["It does not record the raft position (consistent_index)."]
     if problems:
         if structure.count:
             return Check(
@@ -308,8 +308,8 @@ def _crc(file: PagedFile, structure: Structure, watch: _Watch) -> int:
 
 
 def unchanged(file: PagedFile) -> Check:
-    """Whether the result is that of one file; also for the resources of a backup."""
+    """Check that the file did not change while it was read. Also used for the resources of a backup."""
     if file.changed:
-        text = "The file was written to while it was read, so no result is certain. Verify it again."
+        text = "The file was written to while it was read, so the results are unreliable. Verify it again."
         return Check("unchanged", Outcome.FAILED, text)
     return Check("unchanged", Outcome.OK, "The file did not change while it was read.")

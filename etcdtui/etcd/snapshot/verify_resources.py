@@ -1,6 +1,6 @@
-"""Verifies the second file of a backup, a gzip tar with the resources of the static pods.
+"""Verifies the resources archive of a backup, a gzip tar with the resources of the static pods.
 
-``cluster-backup.sh`` packs the folder of each static pod's running revision, for example
+``cluster-backup.sh`` packs the directory of each static pod's running revision, for example
 ``static-pod-resources/kube-apiserver-pod-9``. A restore unpacks them to ``/etc/kubernetes`` and starts the
 pods from their manifests, for example ``kube-apiserver-pod.yaml``. The archive is read to its end to verify
 gzip's checksum; nothing is unpacked to disk.
@@ -29,8 +29,8 @@ from etcdtui.model.backups.verification import Check, Outcome, ResourcesProof
 from etcdtui.text import clean, counted, listed, size
 
 PODS: Final = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
-LARGEST: Final = 100 << 20  # maximum unpacked bytes: real ones have some hundred kilobytes
-MOST: Final = 20_000  # maximum number of files
+LARGEST: Final = 100 << 20  # real archives have a few hundred kilobytes
+MOST: Final = 20_000
 _FOLDER = re.compile(
     r"^(?:.*/)?static-pod-resources/(?P<pod>[a-z-]+)-pod-(?P<revision>\d{1,9})(?:/(?P<rest>.*))?\Z", re.DOTALL
 )
@@ -50,7 +50,7 @@ BROKEN += (Damaged, ArithmeticError, LookupError, RecursionError)
 @dataclass(slots=True)
 class _Archive:
     revisions: dict[str, set[int]] = field(default_factory=dict)
-    manifests: set[str] = field(default_factory=set)  # pods whose manifest is in their folder
+    manifests: set[str] = field(default_factory=set)  # pods whose directory has their manifest
     escapes: list[str] = field(default_factory=list)
     strange: list[str] = field(default_factory=list)
     restore_pod: bool = False
@@ -66,11 +66,11 @@ class Bounded:
 
     def read(self, length: int = -1) -> bytes:
         if self._cancelled is not None and self._cancelled():
-            raise Cancelled("The proof of the resources was stopped.")
+            raise Cancelled("The verification of the resources was stopped.")
         data = self._inner.read(min(length, 1 << 16) if length >= 0 else 1 << 16)
         self.count += len(data)
         if self.count > self.limit:
-            raise Damaged(f"It unpacks to more than {size(self.limit)}, which no backup needs.")
+            raise Damaged(f"It unpacks to more than {size(self.limit)}, which is too much for a backup.")
         return data
 
 
@@ -90,7 +90,7 @@ class _Header(tarfile.TarInfo):
 def prove_resources(path: Path, *, cancelled: Callable[[], bool] | None = None) -> ResourcesProof:
     """Read the whole archive and verify its contents. Damage is reported in the checks.
 
-    Raises ``Unreadable`` if the file cannot be read, and ``Cancelled``.
+    Raises ``UnreadableDatabase`` if the file cannot be read, and ``Cancelled``.
     """
     with PagedFile(path) as file:
         digest = hashlib.sha256()
@@ -111,7 +111,7 @@ def prove_resources(path: Path, *, cancelled: Callable[[], bool] | None = None) 
 
 
 def _read(path: Path, cancelled: Callable[[], bool] | None) -> tuple[_Archive, int, str]:
-    """Contents of the archive, its unpacked size, and the error if reading failed."""
+    """Return the contents of the archive, its unpacked size, and the error message if reading failed."""
     contents, problem = _Archive(), ""
     with gzip.open(path, "rb") as inner:
         stream = Bounded(inner, cancelled)
@@ -122,12 +122,12 @@ def _read(path: Path, cancelled: Callable[[], bool] | None) -> tuple[_Archive, i
             problem = damage.message
         except BROKEN as exc:
             reason = _other_packing(path) or clean(str(exc), 120) or type(exc).__name__
-            problem = f"It is no readable gzip tar, or its end is missing: {reason}."
+            problem = f"It is not a readable gzip tar, or its end is missing: {reason}."
     return contents, stream.count, problem
 
 
 def read_members(stream: Bounded) -> Iterator[tuple[tarfile.TarFile, tarfile.TarInfo]]:
-    """The entries of a tar in order, and then its end. Raises one of ``BROKEN``."""
+    """Yield the entries of a tar in order, then check its end. Raises one of ``ARCHIVE_ERRORS``."""
     with tarfile.open(mode="r|", fileobj=cast(Any, stream), tarinfo=_Header) as archive:
         for member in archive:
             yield archive, member
@@ -135,40 +135,42 @@ def read_members(stream: Bounded) -> Iterator[tuple[tarfile.TarFile, tarfile.Tar
 
 
 def _other_packing(path: Path) -> str:
-    """What the file is instead of a gzip tar, as a clause; empty if unknown."""
+    """Return a clause that says what the file is instead of a gzip tar, or "" if that is unknown."""
     with path.open("rb") as file:
         start = file.read(tarfile.BLOCKSIZE)
     if start[257:262] == b"ustar":  # browsers and proxies unpack what they transfer
-        return "it was unpacked on its way; pack it again with gzip"
+        return "it was decompressed in transit; compress it again with gzip"
     kind = next((kind for mark, (kind, _) in PACKINGS.items() if start.startswith(mark)), "gzip")
-    return "" if kind == "gzip" else f"it is packed with {kind}; pack it again with gzip"
+    return "" if kind == "gzip" else f"it is compressed with {kind}; compress it with gzip instead"
 
 
 def _end(stream: IO[bytes]) -> None:
-    """Check the second of the two zero blocks that end an archive, and read to the
-    end of the file for gzip's checksum."""
+    """Check the second of the two zero blocks that end an archive.
+
+    Then read to the end of the file, so that gzip verifies its checksum.
+    """
     rest = stream.read(tarfile.BLOCKSIZE)
     if len(rest) < tarfile.BLOCKSIZE:
         raise Damaged("The end of the archive is missing.")
     while rest:
         if rest.strip(b"\0"):
-            raise Damaged("Something that is no tar follows in the archive.")
+            raise Damaged("There is unexpected data after the end of the archive.")
         rest = stream.read(1 << 16)
 
 
 def _member(contents: _Archive, member: tarfile.TarInfo) -> None:
     contents.files += 1
     if contents.files > MOST:
-        raise Damaged(f"It holds more than {MOST} files, which no static pods need.")
+        raise Damaged(f"It holds more than {MOST} files, which is too many for the static pods.")
     name, shown = member.name, clean(member.name, 120)
     if escapes(name):
-        contents.escapes.append(f"{shown} would be written outside the folder.")
+        contents.escapes.append(f"{shown} would be written outside the directory.")
     if member.issym() or member.islnk():
         base = posixpath.dirname(name) if member.issym() else ""
         if escapes(posixpath.join(base, member.linkname)):
-            contents.escapes.append(f"{shown} links to {clean(member.linkname, 120)}, outside the folder.")
+            contents.escapes.append(f"{shown} links to {clean(member.linkname, 120)}, outside the directory.")
     elif not (member.isfile() or member.isdir()):
-        contents.strange.append(f"{shown} is neither a file nor a folder.")
+        contents.strange.append(f"{shown} is neither a file nor a directory.")
     if match := _FOLDER.match(posixpath.normpath(name)):
         contents.revisions.setdefault(match["pod"], set()).add(int(match["revision"]))
         if match["rest"] == f"{match['pod']}-pod.yaml" and member.isreg() and member.size:
@@ -178,12 +180,15 @@ def _member(contents: _Archive, member: tarfile.TarInfo) -> None:
 
 
 def escapes(name: str) -> bool:
-    """Whether a path in the archive leaves the target folder."""
+    """Return whether a path in the archive leads out of the target directory."""
     if name.startswith(("/", "\\")) or "\0" in name or re.match(r"[A-Za-z]:", name):
         return True
     depth = 0
     for part in re.split(r"[/\\]", name):
-        depth += -1 if part == ".." else part not in ("", ".")
+        if part == "..":
+            depth -= 1
+        elif part not in ("", "."):
+            depth += 1
         if depth < 0:
             return True
     return False
@@ -194,9 +199,7 @@ def _archive(file: PagedFile, contents: _Archive, unpacked: int, problem: str) -
         return Check("archive", Outcome.FAILED, "The file is empty.")
     if problem:
         return Check("archive", Outcome.FAILED, problem)
-    text = (
-        f"{counted(contents.files, 'entry', 'entries')} of {size(unpacked)} altogether, readable to the end."
-    )
+    text = f"{counted(contents.files, 'entry', 'entries')}, {size(unpacked)} in total, readable to the end."
     return Check("archive", Outcome.OK, text)
 
 
@@ -207,7 +210,7 @@ def _contents(contents: _Archive, problem: str) -> tuple[Check, Check]:
     elif problem:
         paths = Check("paths", Outcome.NOT_APPLICABLE, "Not all paths could be read.")
     else:
-        paths = Check("paths", Outcome.OK, "No path leads out of the folder it is unpacked to.")
+        paths = Check("paths", Outcome.OK, "No path leads out of the directory it is unpacked to.")
     missing = [pod for pod in PODS if pod not in contents.revisions]
     bare = [f"{pod}-pod.yaml" for pod in PODS if pod in contents.revisions and pod not in contents.manifests]
     twice = [
@@ -215,21 +218,21 @@ def _contents(contents: _Archive, problem: str) -> tuple[Check, Check]:
         for pod in PODS
         if len(contents.revisions.get(pod, ())) > 1
     ]
-    pod = (
-        "The pod that a restore starts is in it."
-        if contents.restore_pod
-        else "The pod that a restore starts (restore-etcd-pod/pod.yaml) is not in it; the host must have it."
-    )
+    if contents.restore_pod:
+        restore_pod_note = "It includes the restore pod."
+    else:
+        restore_pod_note = "It lacks the restore pod (restore-etcd-pod/pod.yaml), so the host must have it."
     if problem and (missing or bare):
-        text = "Not all folders could be read."
+        text = "Not all directories could be read."
         return paths, Check("static pods", Outcome.NOT_APPLICABLE, text)
     if missing:
         return paths, Check("static pods", Outcome.FAILED, f"The resources of {listed(missing)} are missing.")
     if bare:
-        text = f"{listed(bare)} {'is' if len(bare) == 1 else 'are'} not in it: no pod can be started without."
+        verb = "is" if len(bare) == 1 else "are"
+        text = f"{listed(bare)} {verb} missing. A pod cannot start without its manifest."
         return paths, Check("static pods", Outcome.FAILED, text)
     if twice:
-        text = f"More than one revision of {listed(twice)}: which one was running is unknown."
+        text = f"It holds more than one revision of {listed(twice)}, so it is unknown which one was running."
         return paths, Check("static pods", Outcome.FAILED, text)
     revisions = listed([f"{name} revision {max(contents.revisions[name])}" for name in PODS])
-    return paths, Check("static pods", Outcome.OK, f"It holds {revisions}.", (pod,))
+    return paths, Check("static pods", Outcome.OK, f"It holds {revisions}.", (restore_pod_note,))

@@ -1,4 +1,7 @@
-"""Who sends the most requests, by the end of the API servers' audit logs. etcd sees only those servers."""
+"""Finds who sends the most requests, from the end of the API servers' audit logs.
+
+etcd cannot tell, because its only clients are the API servers.
+"""
 
 from __future__ import annotations
 
@@ -12,9 +15,9 @@ from etcdtui.shell import script
 from etcdtui.text import clean
 
 PATH = "/var/log/kube-apiserver/audit.log"
-TAIL = 16 << 20  # bytes of each log: some 15 000 events
-SPAN = 300.0  # seconds before the newest event
-MISSING = 3  # exit code of the script
+TAIL = 16 << 20  # of each log: about 15,000 events
+SPAN = 300.0  # before the newest event
+MISSING = 3
 _KEPT = 200
 
 
@@ -23,7 +26,7 @@ def build_audit_script(layout: Layout) -> tuple[str, ...]:
 
 
 def parse_audit(outputs: Iterable[bytes], now: float, unread: tuple[str, ...] = ()) -> Audit:
-    """Lists and writes by account, verb and resource; those that took the most time first."""
+    """Sum up list and write requests by account, verb and resource, the most time-consuming first."""
     events = []
     for line in (line for output in outputs for line in output.decode("utf-8", "replace").split("\n")):
         words = line.split(" ", 5)

@@ -8,19 +8,21 @@ from etcdtui.model.backups.listing import LARGEST
 from etcdtui.openshift.paths import Layout
 from etcdtui.shell import script
 
-AT_ONCE = 20  # manifests for each command
+AT_ONCE = 20
 
 _READ = script("backup/manifests")
 
 
 def manifests_script(layout: Layout, paths: Sequence[str]) -> tuple[str, ...]:
-    """Script that prints these files, at most ``AT_ONCE``."""
+    """Return the command that prints these files. Pass at most ``MANIFESTS_PER_COMMAND`` paths."""
     return (*layout.sudo, "sh", "-c", _READ, "etcdtui-manifests", str(LARGEST + 1), *paths)
 
 
 def parse_manifests(output: bytes) -> list[bytes | None]:
-    """Content of each file in the requested order, None for missing ones; fewer
-    entries if the output was truncated."""
+    """Return the content of each file in the requested order, with None for a missing file.
+
+    There are fewer entries than files if the output was truncated.
+    """
     manifests: list[bytes | None] = []
     lines: list[bytes] | None = None
     for line in output.split(b"\n"):

@@ -1,4 +1,4 @@
-"""State of a host's clock by chrony, and commands that correct it immediately. Pure."""
+"""Parses chrony's view of a host's clock, and builds commands that correct the clock at once. No I/O."""
 
 from __future__ import annotations
 
@@ -27,12 +27,14 @@ def step_clock(layout: Layout) -> tuple[str, ...]:
 
 
 def restart(layout: Layout) -> tuple[str, ...]:
-    """On start, chronyd corrects a large offset immediately, as OpenShift configures it."""
+    """Return the command that restarts chronyd. As configured by OpenShift, it corrects a large offset on
+    start.
+    """
     return (*layout.sudo, "systemctl", "restart", UNIT)
 
 
 def parse_tracking(text: str, now: float | None = None) -> TimeSource:
-    """Parse what ``look/chrony.sh`` printed at ``now`` by the host's clock; invalid values are skipped."""
+    """Parse what ``probe/chrony.sh`` printed at ``now`` by the host's clock. Invalid values are skipped."""
     fields = dict(
         (key.strip(), value.strip()) for key, _, value in (line.partition(":") for line in text.splitlines())
     )
@@ -55,10 +57,10 @@ def parse_tracking(text: str, now: float | None = None) -> TimeSource:
 
 
 def in_words(source: TimeSource) -> str:
-    """What sets the clock, as a clause."""
+    """Return a clause that says what sets the clock."""
     if not source.server:
         return "chrony follows its own clock" if source.instead == "local" else "chrony has no time server"
     if source.lost:
-        return f"chrony has not heard {source.server} for {age(source.silent)}"
+        return f"chrony has not heard from {source.server} for {age(source.silent)}"
     off = "" if source.offset is None else f", {abs(source.offset):.1f} s off"
     return f"chrony follows {source.server}{off}"

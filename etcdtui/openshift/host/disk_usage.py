@@ -1,4 +1,4 @@
-"""Disk usage on the disk of etcd's data: old member data, and the largest folders. Pure."""
+"""Finds what fills the disk of etcd's data: old member data, and the largest directories. No I/O."""
 
 from __future__ import annotations
 
@@ -21,15 +21,18 @@ class Usage:
 
 @dataclass(frozen=True, slots=True)
 class DiskUsage:
-    """``old``: data of replaced members, kept beside etcd's folder.
-    ``folders``: the largest, without overlaps."""
+    """What takes up space on the disk.
+
+    ``old_member_data`` is the data of replaced members, kept next to etcd's directory. ``directories`` are
+    the largest ones, without overlaps.
+    """
 
     old: tuple[Usage, ...] = ()
     folders: tuple[Usage, ...] = ()
 
 
 def usage_script(layout: Layout) -> tuple[str, ...]:
-    """Script for ``parse_usage``; takes at most half a minute."""
+    """Return the command whose output ``parse_usage`` reads. It takes at most half a minute."""
     arguments = (layout.at(layout.data), layout.at("/var"))
     return (*layout.sudo, "sh", "-c", _USAGE, "etcdtui-disk-usage", *arguments)
 
@@ -45,7 +48,7 @@ def parse_usage(lines: tuple[str, ...]) -> DiskUsage:
 
 
 def _apart(folders: list[Usage]) -> tuple[Usage, ...]:
-    """For each folder, the deepest subfolder that still has most of its size."""
+    """Return, for each directory, the deepest subdirectory that still accounts for most of its size."""
     deepest = [
         one
         for one in folders

@@ -1,8 +1,8 @@
 """Start-up phases of OpenShift's etcd container, from its log.
 
 Before etcd starts, it requests the member list from the other members (``discover-etcd-initial-cluster``, up
-to 135 s). Then it waits until the kernel frees the ports of the previous etcd (60 s after its end). Without a
-time limit etcd waits for the lock of its database, and logs that after 10 s.
+to 135 s). Then it waits until the kernel frees the ports of the previous etcd (60 s after that one exited).
+Finally etcd waits indefinitely for the lock on its database, and logs that after 10 s.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from collections.abc import Sequence
 
 from etcdtui.model.cluster.probe import Startup
 
-# this line has no end while it waits, and may follow another one without a line break
+# This line is left unterminated during the wait, and may follow another one without a line break.
 _PORTS = "Waiting for ports"
 _DATABASE = "db file is flocked by another process, or taking too long"
 _DISCOVERY = ("#### ", "dataDir is present on ", "failed to create etcd client")
@@ -22,7 +22,7 @@ _ITSELF = re.compile(r'member \\?"(https?://[^"\\ ]+)\\?" ')
 
 
 def startup(lines: Sequence[str]) -> Startup:
-    """Present phase, from the log of a running container."""
+    """Return the current start-up phase, from the log of a running container."""
     for line in reversed(lines):
         if _PORTS in line:
             return Startup.PORTS
@@ -36,5 +36,5 @@ def startup(lines: Sequence[str]) -> Startup:
 
 
 def own_url(lines: Sequence[str]) -> str:
-    """Own peer URL that it looks for in the member list; empty if not logged."""
+    """Return the peer URL that the container looks for in the member list, or "" if it is not logged."""
     return next((match[1] for line in reversed(lines) if (match := _ITSELF.search(line))), "")

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from etcdtui.model.cluster.platform import CLOCK_LIMIT
 
 _ZONE = re.compile(r"([+-])(\d\d)([0-5]\d)\Z")
-VAGUE = 1.5  # seconds between the two limits up to which their middle counts as exact
+VAGUE = 1.5  # if the two bounds are at most this far apart, their midpoint counts as exact
 _DATE = re.compile(r"(\d{9,12})(?:\.(\d{1,9}))?\Z")
 
 
@@ -27,8 +27,10 @@ class Asked:
 
 
 def first_time(lines: Iterable[str]) -> float | None:
-    """First time in these lines in epoch seconds. A time in whole seconds
-    counts as the middle of that second."""
+    """Return the first time in these lines, in epoch seconds.
+
+    A time in whole seconds counts as the middle of that second.
+    """
     for line in lines:
         match = _DATE.match(line.strip())
         if match:
@@ -37,7 +39,7 @@ def first_time(lines: Iterable[str]) -> float | None:
 
 
 def utc_offset(zone: str) -> int | None:
-    """Local time minus UTC in seconds, from ``date +%z``; None if invalid."""
+    """Parse the output of ``date +%z`` into local time minus UTC in seconds. Return None if it is invalid."""
     match = _ZONE.match(zone)
     if match is None:
         return None
@@ -46,10 +48,10 @@ def utc_offset(zone: str) -> int | None:
 
 
 def measure(first: Iterable[str], last: Iterable[str], asked: Asked | None) -> tuple[float | None, float]:
-    """Host clock minus local clock, and by how much that may be wrong, in seconds. Of a slow answer the
-    offset is None unless the clock is wrong by both limits.
+    """Return the host clock minus the local clock, and the margin of error, in seconds.
 
-    ``first`` and ``last``: output lines with the times at the start and end of the script.
+    For a slow response the offset is None unless both bounds show that the clock is wrong. ``start_lines``
+    and ``end_lines`` are the output lines with the times at the start and the end of the script.
     """
     began, ended = first_time(first), first_time(last)
     if began is None or asked is None:
@@ -59,5 +61,5 @@ def measure(first: Iterable[str], last: Iterable[str], asked: Asked | None) -> t
     middle, error = (least + most) / 2, (most - least) / 2
     if abs(most - least) <= VAGUE:
         return middle, 0.0
-    # The limits are in the wrong order if the local clock was set back meanwhile.
+    # The bounds are in the wrong order if the local clock was set back in the meantime.
     return (middle, error) if 0 < error < abs(middle) - CLOCK_LIMIT else (None, 0.0)

@@ -1,6 +1,6 @@
-"""Short update of a host's state between two full readings: changing values, and whether files have changed.
+"""A quick probe of a host between two full probes. It reads changing values, and whether files have changed.
 
-It starts seven programs, a full reading fifty: for example, it runs OpenSSL for each certificate.
+It starts seven programs, while a full probe starts fifty (for example, OpenSSL for each certificate).
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ _GLANCE = script("look/glance")
 
 
 def glance_script(layout: Layout, known: HostFacts) -> tuple[str, ...]:
-    """Script for the values that may differ from ``known``, a full reading of this host."""
+    """Return the command that reads the values that may have changed since the full probe ``last_facts``."""
     mounts = dict.fromkeys(disk.path for disk in (known.data_disk, known.backup_disk) if disk)
     return (
         *layout.sudo,

@@ -14,22 +14,25 @@ from etcdtui.openshift.paths import Layout
 from etcdtui.shell import script
 from etcdtui.text import clean
 
-_SECTOR = 512  # bytes, in /proc/diskstats for every device
+_SECTOR = 512  # the unit of /proc/diskstats for every device
 _LINES = 500
-_PLATFORM = ("openshift-", "kube-")  # namespaces, and programs
+_PLATFORM = ("openshift-", "kube-")  # of namespaces and of programs
 _VITAL = ("systemd", "kubelet", "crio", "conmon", "sshd", "etcd", "ovs", "ovn", "NetworkManager", *_PLATFORM)
 
 _Sections = Mapping[str, Sequence[str]]
 
 
 def build_load_script(layout: Layout, seconds: float, limit: int) -> tuple[str, ...]:
-    """It runs for ``seconds``; ``limit`` is the time for each call of the container runtime."""
+    """Return the command that measures the load for ``seconds``.
+
+    ``runtime_timeout`` limits each call to the container runtime.
+    """
     words = (str(limit), f"{seconds:g}", layout.at(layout.data))
     return (*layout.sudo, "sh", "-c", script("look/load"), "etcdtui-load", *words)
 
 
 def parse_load(stdout: bytes, host: str) -> tuple[HostLoad, tuple[SlowRange, ...]]:
-    """Raises UnexpectedOutput without two readings."""
+    """Parse the output of the load script. Raises UnexpectedOutput unless it has two readings."""
     found = by_word(stdout.decode("utf-8", "replace").split("\n")[:_LINES])
     (seconds,) = _subtract(found, "uptime", 1)
     if "end" not in found or not seconds:
@@ -49,7 +52,7 @@ def parse_load(stdout: bytes, host: str) -> tuple[HostLoad, tuple[SlowRange, ...
 
 
 def _parse_numbers(line: str, count: int) -> list[float]:
-    """The first words as numbers; 0 for what is missing, negative or no number."""
+    """Parse the first ``count`` words as numbers. Missing, negative and invalid ones become 0."""
     numbers = []
     for word in line.split()[:count]:
         try:
@@ -61,7 +64,7 @@ def _parse_numbers(line: str, count: int) -> list[float]:
 
 
 def _subtract(found: _Sections, word: str, count: int) -> list[float]:
-    """What the counters of a line grew by between the two readings."""
+    """Return how much the counters of a line grew between the two readings."""
     lines = found.get(word) or [""]
     before, after = _parse_numbers(lines[0], count), _parse_numbers(lines[-1], count)
     return [max(0.0, new - old) for old, new in zip(before, after, strict=True)]
@@ -92,11 +95,12 @@ def _parse_etcd(found: _Sections, seconds: float) -> EtcdLoad | None:
 def _parse_others(found: _Sections, seconds: float) -> Iterator[ProcessLoad]:
     hertz, page = _parse_numbers(first_line(found, "units"), 2)
     owners = {pid: lines[0] for pid, lines in by_word(found.get("unit", ())).items()}
-    platform = set()
+    platform: set[str] = set()
     for pid, lines in by_word(found.get("pod", ())).items():
         pod, _, rest = lines[0].partition("_")  # POD_NAMESPACE_CONTAINER-ID.log
         owners[pid] = f"pod {rest.partition('_')[0]}/{pod}"
-        platform |= {pid} if rest.startswith(_PLATFORM) else set()
+        if rest.startswith(_PLATFORM):
+            platform.add(pid)
     own = first_line(found, "etcd").partition(" ")[0]
     for line in found.get("process", ()):
         words = line.split(" ", 5)

@@ -46,14 +46,14 @@ class HostAccess:
     etcdctl: str = ""  # path of the program
     container: str = ""  # ID of the running etcdctl container
     http_port: int | None = None  # port of the gateway if it differs from the client port
-    missing: tuple[str, ...] = ()  # sentences about missing parts
+    missing: tuple[str, ...] = ()  # messages about the missing parts
     # Addresses by which others may know the host. Not compared: a virtual IP that
     # moves does not affect the queries.
     addresses: tuple[str, ...] = field(default=(), compare=False)
 
     @property
     def can_pipe(self) -> bool:
-        """Whether a persistent TLS connection is possible from here."""
+        """Whether a persistent TLS connection can be opened from this host."""
         return bool((self.openssl or self.python) and self.ca and self.certificate and self.key)
 
     @property
@@ -61,7 +61,7 @@ class HostAccess:
         return bool(self.container or (self.etcdctl and self.ca and self.certificate and self.key))
 
     def client(self, sudo: Sequence[str], endpoints: Sequence[str] | None = None) -> ClientAccess:
-        """Access for ``commands.etcdctl``: the program if installed, otherwise the container."""
+        """Return the access for etcdctl commands: the program if it is installed, otherwise the container."""
         where = tuple(self.endpoints if endpoints is None else endpoints)
         if self.etcdctl and self.certificate:
             return ClientAccess(
@@ -71,7 +71,7 @@ class HostAccess:
 
 
 def script_failed(host: str, status: int, output: str) -> EtcdTuiError:
-    """Error for a script that ended with exit code ``status``: sudo refused, or there is no shell."""
+    """Return the error for a script that failed because sudo refused or there is no shell."""
     problem = explain(output)
     if problem is not None and problem.fault is Fault.LOGIN:
         return SudoRefused(f"On {host} {problem.message}.", problem.hint)
@@ -83,7 +83,7 @@ def script_failed(host: str, status: int, output: str) -> EtcdTuiError:
 
 
 def parse_access(stdout: bytes | str, host: str = "") -> HostAccess:
-    """Parse the output of ``access_script``. Raises UnexpectedOutput if it has none."""
+    """Parse the output of ``build_access_script``. Raises UnexpectedOutput if there is none."""
     sections = _sections(stdout, "etcdtui access", host)
     env = parse_env("\n".join(sections.get("env", ())))
     hostname = first_line(sections, "hostname")
@@ -118,7 +118,7 @@ def parse_access(stdout: bytes | str, host: str = "") -> HostAccess:
 
 
 def parse_look(stdout: bytes | str, asked: host_clock.Asked, host: str = "") -> HostFacts:
-    """Parse the output of ``look_script``.
+    """Parse the output of ``build_full_probe_script``.
 
     Missing sections leave their fields empty. Raises UnexpectedOutput if there is no output.
     """
@@ -159,7 +159,7 @@ def parse_look(stdout: bytes | str, asked: host_clock.Asked, host: str = "") -> 
 def parse_glance(
     stdout: bytes | str, asked: host_clock.Asked, before: HostFacts, host: str = ""
 ) -> HostFacts | None:
-    """``before``, updated with the output of ``glance_script``; None if files have changed since.
+    """Return ``previous`` updated with the output of a quick probe, or None if files have changed since.
 
     Raises UnexpectedOutput if there is no output.
     """
@@ -192,7 +192,7 @@ def _writing_since(running: Sequence[tuple[str, float | None]]) -> float | None:
 
 
 def _changes(found: Mapping[str, Sequence[str]]) -> str:
-    """Digest of the folders; empty if the host could not compute it, so that it never matches."""
+    """Return the digest of the directories, or "" (which never matches) if the host could not compute it."""
     digest = first_line(found, "changes")
     return "" if digest.endswith(" 0") else digest
 
@@ -212,13 +212,13 @@ def parse_env(text: str) -> Mapping[str, str]:
 
 
 def time_source(found: Mapping[str, Sequence[str]]) -> TimeSource | None:
-    """What chrony said, where it is installed."""
+    """Parse chrony's output. Return None if chrony is not installed."""
     lines = found.get("chrony")
     return parse_tracking("\n".join(lines), host_clock.first_time(found.get("date", ()))) if lines else None
 
 
 def _sections(stdout: bytes | str, title: str, host: str) -> dict[str, list[str]]:
-    """Lines by their first word. Raises UnexpectedOutput without the expected title."""
+    """Group the lines by their first word. Raises UnexpectedOutput if the expected title is missing."""
     text = stdout.decode("utf-8", "replace") if isinstance(stdout, bytes) else stdout
     sections = by_word(text.split("\n")[:_LINES])
     if title.partition(" ")[2] not in sections.get("etcdtui", ()):
@@ -228,7 +228,7 @@ def _sections(stdout: bytes | str, title: str, host: str) -> dict[str, list[str]
 
 
 def _endpoints(env: Mapping[str, str]) -> tuple[str, ...]:
-    """ETCDCTL_ENDPOINTS, which excludes the bootstrap member, or else all endpoints."""
+    """Return ETCDCTL_ENDPOINTS, which excludes the bootstrap member, or else all endpoints."""
     for name in ("ETCDCTL_ENDPOINTS", "ALL_ETCD_ENDPOINTS"):
         urls = [url.strip() for url in env.get(name, "").split(",")]
         good = [url.rstrip("/") for url in urls if _ENDPOINT.match(url)]
@@ -238,7 +238,7 @@ def _endpoints(env: Mapping[str, str]) -> tuple[str, ...]:
 
 
 def _peers(env: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
-    """Names in etcd and addresses from the variables NODE_…_ETCD_NAME, …_ETCD_URL_HOST and …_IP.
+    """Return member names and addresses from the variables NODE_…_ETCD_NAME, …_ETCD_URL_HOST and …_IP.
 
     The operator writes IPv6 addresses with brackets into the latter two.
     """
@@ -255,7 +255,7 @@ def _peers(env: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
 
 
 def _own_name(peers: Sequence[tuple[str, str]], certificate: str, hostname: str) -> str:
-    """This host's name in etcd, from the file name of its certificate or else its host name."""
+    """Return this host's name in etcd, from the file name of its certificate or else from its host name."""
     names = [name for name, _ in peers]
     stem = certificate.rpartition("/")[2].removesuffix(".crt")
     for kind in ("etcd-peer-", "etcd-serving-"):
@@ -296,7 +296,7 @@ def _files(lines: Sequence[str], host: str) -> tuple[FoundFile, ...]:
 
 
 def _jobs(lines: Sequence[str]) -> tuple[tuple[str, float | None], ...]:
-    """Running jobs: ID, and start by the host's clock."""
+    """Return the ID of each running job and its start time by the host's clock."""
     words = [line.partition(" ") for line in lines]
     return tuple(
         (name, float(start) if start.isdecimal() and len(start) < 13 else None)
@@ -306,8 +306,11 @@ def _jobs(lines: Sequence[str]) -> tuple[tuple[str, float | None], ...]:
 
 
 def _certificates(lines: Sequence[str]) -> tuple[Certificate, ...]:
-    """One entry for each file. Of a bundle's signers the latest counts, unless a member's certificate ends
-    with an earlier one: that one is still in use."""
+    """Return one certificate for each file.
+
+    A bundle is represented by the signer that expires last, unless a member's certificate expires together
+    with an earlier signer, which is then still in use.
+    """
     matches = filter(None, map(_CERTIFICATE.match, lines))
     found = [Certificate(match[2], end) for match in matches if (end := openssl_date(match[1])) is not None]
     members = [one for one in found if not one.bundle]
@@ -319,7 +322,7 @@ def _certificates(lines: Sequence[str]) -> tuple[Certificate, ...]:
 
 
 def _routable(word: str) -> str:
-    """Normalised address if other machines can reach it; else empty."""
+    """Return the normalised address if other machines can reach it, otherwise ""."""
     try:
         address = ipaddress.ip_address(word.strip())
     except ValueError:

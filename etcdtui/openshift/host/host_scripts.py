@@ -1,4 +1,4 @@
-"""Scripts that read the state of an OpenShift master, and the documented command for etcd's health.
+"""Scripts that read the state of a control plane node, and the documented command for etcd's health.
 
 POSIX sh, run by one command each. sudo comes first, so that the time limit runs inside it: only root can stop
 root's processes. Variable parts are arguments, never part of the script. Each output line starts with a
@@ -13,16 +13,17 @@ from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.paths import Layout
 from etcdtui.shell import script
 
-CERTIFICATES = 24  # maximum number of certificates read on one host
-COROSYNC = "/etc/corosync/corosync.conf"  # where pacemaker runs, as in a two-node cluster with fencing
-BACKUPS = 600  # maximum number of listed backup files for each of both kinds
+CERTIFICATES = 24  # read on one host
+# exists where Pacemaker runs, as in a two-node cluster with fencing
+COROSYNC = "/etc/corosync/corosync.conf"
+BACKUPS = 600  # listed for each of the two kinds of backup file
 
 _ACCESS = script("look/access")
 
 _LOOK = script("look/host")
 
-# As by hand: source the two files, then query. Arguments: tools file, etcd.env, certificate folders in the
-# pod, on the host, and in the pod below the root, client tools.
+# Does what a user would do: source the two files, then query. Arguments: the tools file, etcd.env, the
+# certificate directories (in the pod, on the host, and the pod's below the root), and the client tools.
 HEALTH = """
 tools=$1 env=$2 pod=$3 host=$4 rooted=$5 bin=$6
 if [ ! -r "$env" ]; then echo "$env cannot be read: is there an etcd static pod on this host?" >&2; exit 1; fi
@@ -46,7 +47,9 @@ exit 127
 
 
 def access_script(layout: Layout) -> tuple[str, ...]:
-    """Script that finds out how to query etcd from this host: etcd.env, certificates, tools and HTTP port."""
+    """Return the command that finds out how to query etcd from a host: etcd.env, certificates, tools, HTTP
+    port.
+    """
     return (
         *layout.sudo,
         "sh",
@@ -63,8 +66,10 @@ def access_script(layout: Layout) -> tuple[str, ...]:
 
 
 def look_script(layout: Layout, node: str = "") -> tuple[str, ...]:
-    """Script for the state of this host. ``node``: whose certificates to read;
-    by default those of its host name."""
+    """Return the command that reads the full state of a host.
+
+    ``node`` names the node whose certificates are read. It defaults to the host name.
+    """
     return (
         *layout.sudo,
         "sh",
@@ -87,7 +92,7 @@ def look_script(layout: Layout, node: str = "") -> tuple[str, ...]:
 
 
 def article_lines(layout: Layout) -> tuple[str, ...]:
-    """The equivalent commands of ``article_health`` for users, line by line."""
+    """Return the lines that a user would type instead of ``build_documented_health_command``."""
     if etcd_pod.is_exec(layout.sudo):
         return etcd_pod.entered(layout.sudo), "etcdctl endpoint health"
     sourced = (layout.common_tools, layout.etcd_env)
@@ -95,9 +100,9 @@ def article_lines(layout: Layout) -> tuple[str, ...]:
 
 
 def article_health(layout: Layout) -> tuple[str, ...]:
-    """``etcdctl endpoint health`` with the environment of etcd.env, as in the documentation.
+    """Return ``etcdctl endpoint health`` with the environment of etcd.env, as in the documentation.
 
-    The etcd pod has that environment already.
+    The etcd pod already has that environment.
     """
     if etcd_pod.is_exec(layout.sudo):
         return *layout.sudo, "etcdctl", "endpoint", "health"

@@ -1,7 +1,7 @@
 """Lock file on a host.
 
-``FOLDER/lock`` has one line of JSON that starts with the run's ID and is written once. Its modification time
-is the last refresh. All times are by the host's clock.
+``DIRECTORY/lock`` has one line of JSON that starts with the run's ID and is written once. Its modification
+time is the last refresh. All times are by the host's clock.
 """
 
 from __future__ import annotations
@@ -16,17 +16,22 @@ from etcdtui.text import clean
 RUN = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,127}\Z")
 
 _STAMPED = re.compile(r"\s*(\d{1,12}) (\d{1,12}) ?(.*)\Z", re.DOTALL)
-_TEXT = 200  # maximum characters of a value
+_TEXT = 200
 
 
 def rest(who: str, title: str, cluster: str, broke: str = "") -> str:
-    """JSON after the run's ID and time, which the host writes first."""
+    """Return the part of the lock's JSON that follows the run's ID and the time, which the host writes
+    itself.
+    """
     told = {"who": who, "procedure": title, "cluster": cluster, "broke": broke}
     return json.dumps({key: clean(value, _TEXT) for key, value in told.items()})[1:]
 
 
 def parse_lock(stamped: str) -> Lock | None:
-    """Parse the output of ``stamp``. None if it is empty; an unreadable file counts as a lock too."""
+    """Parse the output of the shell function ``stamp``. Return None if it is empty.
+
+    An unreadable lock file still counts as a lock.
+    """
     match = _STAMPED.match(stamped)
     if match is None:
         return None

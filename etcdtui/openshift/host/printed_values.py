@@ -14,7 +14,7 @@ _MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct",
 
 
 def by_word(lines: Iterable[str]) -> dict[str, list[str]]:
-    """The rest of each line, by its first word."""
+    """Group lines by their first word, keeping the rest of each line."""
     found: dict[str, list[str]] = {}
     for line in lines:
         word, _, rest = line.partition(" ")
@@ -27,7 +27,7 @@ def first_line(found: Mapping[str, Sequence[str]], word: str) -> str:
 
 
 def disk_space(blocks: str, inodes: str = "") -> DiskSpace | None:
-    """Parse a line of ``df -Pk``, and one of ``df -Pi`` for the same disk; None if invalid."""
+    """Parse a line of ``df -Pk``, and one of ``df -Pi`` for the same disk. Return None if invalid."""
     space = _DF.search(" " + blocks)
     if space is None:
         return None
@@ -42,7 +42,7 @@ def disk_space(blocks: str, inodes: str = "") -> DiskSpace | None:
 
 
 def openssl_date(text: str) -> float | None:
-    """For example ``Nov 23 02:00:04 2026 GMT``, in epoch seconds; None if invalid."""
+    """Parse a date such as ``Nov 23 02:00:04 2026 GMT`` into epoch seconds. Return None if invalid."""
     match = _DATE.match(text.strip())
     if match is None or match[1] not in _MONTHS:
         return None

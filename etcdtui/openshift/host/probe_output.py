@@ -37,13 +37,13 @@ _VERIFY = re.compile(r"Verify return code: (\d{1,4}) \((.*)\)")
 _VERIFY_ERROR = re.compile(r"verify error:num=(\d{1,4}):(.*)")
 _PAGE = re.compile(r"HTTP/1\.[01] ([1-5]\d\d)")
 _FIELD = re.compile(r'\s*"(\w+)": "?([^",]*)"?,?\s*\Z')
-_TIMED_OUT = frozenset({"124", "137", "143"})  # exit codes of timeout(1), and of processes it ended
+_TIMED_OUT = frozenset({"124", "137", "143"})  # of timeout(1), and of processes it killed
 _LINES = 2000
-SHOWN = 50  # maximum number of displayed log lines
+SHOWN = 50
 
 
 def parse_try(stdout: bytes, host: str, targets: Mapping[Port, str], seconds: int) -> tuple[Try, ...]:
-    """Parse the output of ``try_script`` on ``host`` with a timeout of ``seconds``.
+    """Parse the output of ``build_connect_script``, which ran on ``host`` with a timeout of ``seconds``.
 
     Raises UnexpectedOutput if there is no output.
     """
@@ -61,9 +61,9 @@ def parse_try(stdout: bytes, host: str, targets: Mapping[Port, str], seconds: in
 
 
 def parse_member(stdout: bytes, host: str, layout: Layout, asked: host_clock.Asked | None = None) -> HostSeen:
-    """Parse the output of ``member_script`` on ``host``; without ``asked`` its clock offset is unknown.
+    """Parse the output of ``build_member_script`` on ``host``.
 
-    Raises UnexpectedOutput if there is no output.
+    Without ``request_times`` the clock offset is unknown. Raises UnexpectedOutput if there is no output.
     """
     lines = _lines(stdout, "etcdtui member", host)
     split = next((n for n, line in enumerate(lines) if line.startswith("container ")), len(lines))
@@ -89,7 +89,7 @@ def parse_member(stdout: bytes, host: str, layout: Layout, asked: host_clock.Ask
 
 
 def parse_machine(items: Sequence[Mapping[str, Any]], node: str) -> MachineSeen:
-    """The Machine of ``node`` among those in the Machine API; without a name if there is none."""
+    """Return the Machine of ``node`` among those in the Machine API. Its name is empty if there is none."""
     control_plane = [item for item in items if in_control_plane(item)]
     for item in control_plane or items:
         names = [value_at(item, "status", "nodeRef", "name")]
@@ -166,7 +166,7 @@ def _problem(
     pages: Sequence[Page],
     seconds: int,
 ) -> Problem | None:
-    """Why the attempt failed; None if there was a response and the certificate is valid."""
+    """Return why the attempt failed, or None if there was a response and the certificate is valid."""
     late = code in _TIMED_OUT
     if certificate is not None and verified:
         return Problem(Fault.TLS, f"its certificate is invalid: {clean(verdict, 200)}")
@@ -178,7 +178,7 @@ def _problem(
     if late and not connected:
         return Problem(Fault.SILENT, f"no connection within {seconds} s")
     if late and certificate is None:
-        return Problem(Fault.SILENT, f"it accepts the connection, but not TLS within {seconds} s")
+        return Problem(Fault.SILENT, f"it accepts the connection, but no TLS handshake within {seconds} s")
     if late or unanswered in _TIMED_OUT:
         return Problem(Fault.SILENT, f"TLS works, no HTTP answer within {seconds} s")
     if not code:
@@ -191,7 +191,7 @@ def _problem(
 
 
 def _verified(lines: Sequence[str], shown: bool) -> tuple[int | None, str]:
-    """openssl's result for the server certificate; the first error is more specific than the last."""
+    """Return openssl's result for the server certificate. The first error is more specific than the last."""
     if not shown:
         return None, ""
     for pattern in (_VERIFY_ERROR, _VERIFY):
@@ -203,7 +203,7 @@ def _verified(lines: Sequence[str], shown: bool) -> tuple[int | None, str]:
 
 
 def _pages(lines: Sequence[str]) -> list[Page]:
-    """HTTP responses in sequence, also on the same line if a body has no line break."""
+    """Parse consecutive HTTP responses. They can share a line if a body does not end with a line break."""
     text = "\n".join(lines).strip().removesuffix("closed")
     starts = list(_PAGE.finditer(text))
     ends = [*(match.start() for match in starts), len(text)][1:]
@@ -268,8 +268,10 @@ def _containers(lines: Sequence[str], now: float | None) -> Iterable[ContainerSe
 
 
 def speaking(containers: tuple[ContainerSeen, ...], now: float | None) -> tuple[ContainerSeen, ...]:
-    """Newest container first. Log messages of earlier ones are dropped when the newest shows
-    that their cause no longer exists."""
+    """Drop the log signatures of earlier containers if the newest shows that their cause no longer exists.
+
+    ``containers`` must be sorted newest first.
+    """
     if not containers or not _cause_is_over(containers[0], now):
         return containers
     newest, *former = containers
@@ -277,11 +279,13 @@ def speaking(containers: tuple[ContainerSeen, ...], now: float | None) -> tuple[
 
 
 def _cause_is_over(newest: ContainerSeen, now: float | None) -> bool:
-    """Whether the cause that ended a former container no longer applies: etcd has started completely, has
-    run for a while, or was stopped from outside."""
+    """Return whether the cause that ended an earlier container no longer applies.
+
+    That is so if etcd has started completely, has run for a while, or was stopped from outside.
+    """
     if newest.killed or any(signature.name == SERVES for signature in newest.signatures):
         return True
-    if newest.startup is not Startup.OVER:  # etcd has not read its data in it yet
+    if newest.startup is not Startup.OVER:  # in this container, etcd has not read its data yet
         return False
     end = now if newest.running else newest.ended
     return end is not None and newest.started is not None and end - newest.started > WINDOW
@@ -293,7 +297,7 @@ def _whole(word: str) -> int | None:
 
 
 def _moment(told: str) -> float | None:
-    """None also for the year 1, which crictl prints for what has not happened."""
+    """Parse a time from crictl. The year 1, which it prints for what has not happened yet, becomes None."""
     seconds = moment(told)
     return seconds if seconds is not None and seconds > 0 else None
 
@@ -305,7 +309,7 @@ def _data(found: Mapping[str, Sequence[str]], layout: Layout) -> DataSeen:
 
 
 def _load(lines: Sequence[str]) -> float | None:
-    """Runnable processes for each processor, averaged over a minute."""
+    """Return the runnable processes per processor, averaged over a minute."""
     average, processors = ([_number(line) for line in lines] + [None, None])[:2]
     return average / processors if average is not None and processors else None
 

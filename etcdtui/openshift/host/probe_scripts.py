@@ -14,8 +14,8 @@ from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.openshift.paths import Layout
 from etcdtui.shell import script
 
-LINES = 50  # maximum meaningful lines of each container's log
-# Lines that are searched for them: etcd logs a line for each query of etcdtui, several a second.
+LINES = 50  # meaningful lines of each container's log
+# The meaningful lines are rare: etcd logs a line for each query from etcdtui, several per second.
 _TAIL = 20_000
 MANIFEST = "etcd-pod.yaml"
 
@@ -27,9 +27,9 @@ _HOST = script("look/member")
 def try_script(
     layout: Layout, access: HostAccess, targets: Sequence[tuple[Port, str, int]], seconds: int
 ) -> tuple[str, ...]:
-    """Connect to each (port, address, port number) from the host of ``access``, all in parallel.
+    """Return the command that connects to each (port, address, port number), all in parallel.
 
-    The private key stays on that host, where openssl uses it.
+    It runs on the host of ``access``. The private key stays on that host, where openssl uses it.
     """
     words: list[str] = []
     for port, address, number in targets:
@@ -52,8 +52,10 @@ def try_script(
 
 
 def member_script(layout: Layout, seconds: int) -> tuple[str, ...]:
-    """Script for etcd's containers with exit codes and last log lines, its
-    manifest, data and disk on this host."""
+    """Return the command that reads etcd's containers, manifest, data and disk on a host.
+
+    Each container comes with its exit code and last log lines.
+    """
     return (
         *layout.sudo,
         "sh",

@@ -1,4 +1,4 @@
-"""Scripts and commands for repairs on a host: kubelet, etcd container, static pod manifest. Pure."""
+"""Scripts and commands for repairs on a host: kubelet, etcd container, static pod manifest. No I/O."""
 
 from __future__ import annotations
 
@@ -13,13 +13,14 @@ STATE, _PUT_BACK = script("repair/host_state"), script("repair/put_back")
 MANIFEST = "etcd-pod.yaml"
 UNIT = "kubelet.service"
 SHORT = 13  # characters of a container ID, as crictl lists it
-GRACE, FROZEN_GRACE = 30, 1  # seconds for a container to end by itself; a frozen process cannot
-_MOVED = 20  # maximum number of listed moved manifests
+# A container gets time to exit by itself, but a frozen process cannot use it.
+GRACE, FROZEN_GRACE = 30, 1
+_MOVED = 20
 
 
 @dataclass(frozen=True, slots=True)
 class FoundManifest:
-    """A static pod manifest of etcd outside the kubelet's folder."""
+    """A static pod manifest of etcd outside the kubelet's directory."""
 
     path: str
     revision: int
@@ -28,7 +29,11 @@ class FoundManifest:
 
 @dataclass(frozen=True, slots=True)
 class HostState:
-    """``kubelet``: state of the systemd unit, ``container``: ID of etcd's container while it runs."""
+    """What etcd's static pod needs on a host.
+
+    ``kubelet`` is the state of the systemd unit, and ``container`` is the ID of etcd's container while it
+    runs.
+    """
 
     manifest: bool
     kubelet: str
@@ -42,7 +47,7 @@ class HostState:
 
 
 def state_script(layout: Layout) -> tuple[str, ...]:
-    """Script for ``parse_state``."""
+    """Return the command whose output ``parse_state`` reads."""
     manifests = layout.at(layout.manifests)
     above = posixpath.dirname(manifests)
     home = posixpath.dirname(layout.at(layout.backups))
@@ -78,7 +83,10 @@ def parse_state(lines: tuple[str, ...]) -> HostState:
 
 
 def start_kubelet(layout: Layout, *, running: bool) -> tuple[str, ...]:
-    """A running kubelet that starts nothing is restarted, which does not affect containers."""
+    """Return the command that starts the kubelet.
+
+    A kubelet that is running but starts nothing is restarted, which does not affect containers.
+    """
     return (*layout.sudo, "systemctl", "restart" if running else "start", UNIT)
 
 
@@ -88,6 +96,6 @@ def end_container(layout: Layout, container: str, *, frozen: bool) -> tuple[str,
 
 
 def put_back(layout: Layout, source: str) -> tuple[str, ...]:
-    """Copies the manifest; the source is kept."""
+    """Return the command that copies a manifest into the kubelet's directory. The source is kept."""
     target = f"{layout.at(layout.manifests)}/{MANIFEST}"
     return (*layout.sudo, "sh", "-c", _PUT_BACK, "etcdtui-put-back", source, target)

@@ -28,8 +28,11 @@ _CONFIGS: Final = b"/kubernetes.io/secrets/openshift-config-managed/encryption-c
 
 @dataclass(frozen=True, slots=True)
 class StoredObject:
-    """``body``: as the API server would print it, with its secrets; without one, ``problem`` says why.
-    ``unknown``: stored fields that the table lacks, and so the body."""
+    """An object from a backup.
+
+    ``body`` is what the API server would print, including secrets. If it is None, ``problem`` says why.
+    ``unknown_fields`` are stored fields that are missing from the field table, and therefore from the body.
+    """
 
     key: str
     name: KeyName
@@ -39,7 +42,7 @@ class StoredObject:
 
 
 class Keyring:
-    """The keys of a backup, read when a value first needs them."""
+    """The encryption keys of a backup, read when a value first needs them."""
 
     def __init__(self, contents: Contents, resources: Path | None) -> None:
         self._contents, self._resources = contents, resources
@@ -63,7 +66,7 @@ class Keyring:
         yield from self._in_snapshot
 
     def decrypt(self, etcd_key: bytes, value: bytes) -> bytes:
-        """The plain value. Raises Undecodable."""
+        """Return the decrypted value, or the value itself if it is not encrypted. Raises Undecodable."""
         encrypted = split_encrypted(value)
         return decrypt_value(etcd_key, *encrypted, self._list_keys()) if encrypted else value
 
@@ -74,9 +77,10 @@ def read_objects(
     select: Callable[[KeyName], bool],
     cancelled: Callable[[], bool] | None = None,
 ) -> Iterator[StoredObject]:
-    """The selected objects of a verified snapshot, in the order of their last changes.
+    """Yield the selected objects of a verified snapshot, in the order of their last changes.
 
-    ``resources``: the second file of the same backup. Raises Damaged, Unreadable, Cancelled.
+    ``resources`` is the resources archive of the same backup. Raises ``DamagedDatabase``,
+    ``UnreadableDatabase`` and ``Cancelled``.
     """
     with Contents(snapshot, cancelled=cancelled) as contents:
         keyring = Keyring(contents, resources)

@@ -1,4 +1,4 @@
-"""A stored value as the object that the API server would print. Pure."""
+"""Decodes a stored value into the object that the API server would print. No I/O."""
 
 from __future__ import annotations
 
@@ -11,25 +11,28 @@ from etcdtui.openshift.objects.wire import Raw, Undecodable, read_text, require_
 from etcdtui.text import clean, size
 
 MAGIC: Final = b"k8s\0"
-LARGEST: Final = 4 << 20  # bytes; the API server takes 3 MiB at most
-MOST: Final = 500_000  # messages in one value
+LARGEST: Final = 4 << 20  # the API server accepts at most 3 MiB
+MOST: Final = 500_000  # in one value
 _CBOR: Final = b"\xd9\xd9\xf7"
 _SCALARS: Final = ("string", "int", "bool", "bytes")
 _NULLABLE: Final = ("*", "[]", "{}", "()", "bytes")
 
 
 def decode_value(value: bytes) -> tuple[dict[str, Any], tuple[str, ...]]:
-    """The object, and the fields that the table lacks, as ``spec.#41``. Raises Undecodable."""
+    """Return the object, and the fields that the field table lacks, such as ``spec.#41``.
+
+    Raises Undecodable.
+    """
     if len(value) > LARGEST:
         raise Undecodable(f"It is larger than {size(LARGEST)}, which no API server stores.")
     if value.startswith(MAGIC):
         return _decode_protobuf(value[len(MAGIC) :])
     if value.startswith(_CBOR):
-        raise Undecodable("It is stored as CBOR, which etcdtui does not read.")
+        raise Undecodable("It is stored as CBOR, which etcdtui cannot read.")
     body = parse_json(value) if value.startswith(b"{") else {}
     parts = (("apiVersion", str), ("kind", str), ("metadata", dict))
     if not all(isinstance(body.get(name), form) for name, form in parts):
-        raise Undecodable("It is no Kubernetes object.")
+        raise Undecodable("It is not a Kubernetes object.")
     return convert_definition(body), ()
 
 
@@ -38,7 +41,7 @@ def _decode_protobuf(data: bytes) -> tuple[dict[str, Any], tuple[str, ...]]:
     named = split_fields(envelope.get(1, [b""])[-1])
     api_version, kind = (read_text(named.get(number, [b""])[-1]) for number in (1, 2))
     if not kind:
-        raise Undecodable("It is damaged: it names no kind.")
+        raise Undecodable("It is damaged: it has no kind.")
     if (message := find_message(api_version, kind)) is None:
         raise Undecodable(f"etcdtui does not know the kind {clean(kind, 60)} of {clean(api_version, 60)}.")
     reader = _Reader()
@@ -50,7 +53,7 @@ def _decode_protobuf(data: bytes) -> tuple[dict[str, Any], tuple[str, ...]]:
 
 class _Reader:
     def __init__(self) -> None:
-        self.unknown: dict[str, None] = {}  # in order, each once
+        self.unknown: dict[str, None] = {}  # used as an ordered set
         self._messages = 0
 
     def read_message(self, message: str, raw: Raw, path: tuple[str, ...]) -> dict[str, Any]:
@@ -58,7 +61,7 @@ class _Reader:
         if len(path) > DEEPEST:
             raise Undecodable(TOO_DEEP)
         if self._messages > MOST:
-            raise Undecodable(f"It has more than {MOST} parts, which no object needs.")
+            raise Undecodable(f"It has more than {MOST} parts, which is too many for an object.")
         stored, body = split_fields(raw), dict[str, Any]()
         for number, field in get_fields(message).items():
             if raws := stored.pop(number, None):
@@ -93,7 +96,10 @@ class _Reader:
 
 
 def _is_omitted(field: Field, value: Any) -> bool:
-    """Go's rules. A pointer that is set stays, as in ``replicas: 0``; so does a struct with ``omitempty``."""
+    """Return whether Go would omit the field from the JSON.
+
+    A pointer that is set stays, as in ``replicas: 0``, and so does a struct with ``omitempty``.
+    """
     if value or field.type.startswith("*"):
         return False
     return field.omit_zero or (field.omit_empty and field.type.startswith((*_SCALARS, "()")))

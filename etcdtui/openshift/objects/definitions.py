@@ -1,4 +1,4 @@
-"""The one kind that is stored in a version which no API server accepts: CustomResourceDefinition."""
+"""Converts CustomResourceDefinitions, the only kind that is stored in a version no API server accepts."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from etcdtui.openshift.objects.wire import Undecodable
 
 
 def convert_definition(body: dict[str, Any]) -> dict[str, Any]:
-    """A definition of v1beta1 as v1; any other object as it is."""
+    """Convert a v1beta1 CustomResourceDefinition to v1. Any other object is returned unchanged."""
     if (body["apiVersion"], body["kind"]) != ("apiextensions.k8s.io/v1beta1", "CustomResourceDefinition"):
         return body
     try:
@@ -18,7 +18,7 @@ def convert_definition(body: dict[str, Any]) -> dict[str, Any]:
 
 
 def _convert_spec(spec: dict[str, Any]) -> dict[str, Any]:
-    # v1beta1 says once what all versions have in common.
+    # v1beta1 has a single copy of what all versions have in common; v1 repeats it for each version.
     moved = {name: name for name in ("subresources", "additionalPrinterColumns", "selectableFields")}
     common = {new: spec.pop(old) for old, new in {"validation": "schema", **moved}.items() if old in spec}
     spec.pop("version", None)

@@ -1,4 +1,4 @@
-"""An object as the API server would store it, for samples. It adds no defaults and no zero values."""
+"""Encodes an object as the API server would store it, for samples. No defaults or zero values are added."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ from etcdtui.openshift.objects.wire import Raw, write_field
 
 
 def encode_value(body: dict[str, Any]) -> bytes:
-    """Protobuf, or JSON for a kind that the table lacks. Raises ValueError for an unknown field."""
+    """Encode as protobuf, or as JSON for a kind that the field table lacks.
+
+    Raises ValueError for an unknown field.
+    """
     rest = dict(body)
     api_version, kind = rest.pop("apiVersion"), rest.pop("kind")
     if (message := find_message(api_version, kind)) is None:
@@ -24,7 +27,7 @@ def encode_value(body: dict[str, Any]) -> bytes:
 
 
 def _take_fields(message: str, rest: dict[str, Any]) -> bytes:
-    """Writes the fields of the message, and removes them from ``rest``."""
+    """Encode the fields of the message, and remove them from ``remaining``."""
     parts = []
     for number, field in get_fields(message).items():
         if not field.name:
@@ -58,10 +61,9 @@ def _encode(kind: str, value: Any) -> Raw:
         case "Quantity":
             return write_field(1, str(value).encode())
         case "IntOrString":
-            text = isinstance(value, str)
-            return write_field(1, int(text)) + (
-                write_field(3, value.encode()) if text else write_field(2, value)
-            )
+            if isinstance(value, str):
+                return write_field(1, 1) + write_field(3, value.encode())
+            return write_field(1, 0) + write_field(2, value)
         case "RawExtension" | "FieldsV1":
             return write_field(1, json.dumps(value).encode())
     rest = dict(value)

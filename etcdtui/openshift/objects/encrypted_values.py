@@ -1,4 +1,4 @@
-"""Which keys encrypt the values of a snapshot, and whether its backup has them."""
+"""Finds out which keys encrypt the values of a snapshot, and whether its backup has them."""
 
 from __future__ import annotations
 
@@ -15,11 +15,14 @@ from etcdtui.openshift.objects.wire import Undecodable
 from etcdtui.text import grouped
 
 NAME: Final = "encryption"
-SHOWN: Final = 12  # keys
+SHOWN: Final = 12
 
 
 def count_encrypted(snapshot: Path, resources: Path | None) -> Counter[tuple[bool, KeyId]]:
-    """Live encrypted values, by whether they opened and by key. Raises Damaged, Unreadable."""
+    """Count the live encrypted values by (whether they could be decrypted, key).
+
+    Raises ``DamagedDatabase`` and ``UnreadableDatabase``.
+    """
     counts: Counter[tuple[bool, KeyId]] = Counter()
     with Contents(snapshot) as contents:
         keyring = Keyring(contents, resources)
@@ -34,23 +37,24 @@ def count_encrypted(snapshot: Path, resources: Path | None) -> Counter[tuple[boo
 
 
 def judge_encryption(counts: Mapping[tuple[bool, KeyId], int], *, has_resources: bool) -> tuple[Check, bool]:
-    """The check, and whether the second file lacks a key that it should have."""
+    """Return the check, and whether the resources archive lacks a key that it should have."""
     details = tuple(
-        f"{key}: {counted_grouped(count, 'value')}, {'opened' if opened else 'NOT opened'}"
+        f"{key}: {counted_grouped(count, 'value')}, {'decrypted' if opened else 'NOT decrypted'}"
         for (opened, key), count in sorted(counts.items())[:SHOWN]
     )
     total = sum(counts.values())
     said = f"{counted_grouped(total, 'value')} {'is' if total == 1 else 'are'} encrypted"
     closed = {key: count for (opened, key), count in counts.items() if not opened}
     if not closed:
-        return Check(NAME, Outcome.OK, f"{said}, and the keys in the second file open all.", details), False
+        said += ", and the keys in the resources archive decrypt all of them."
+        return Check(NAME, Outcome.OK, said, details), False
     lacking = sum(count for key, count in closed.items() if key.provider in CIPHERS)
     if lacking and has_resources:
-        said += f", and no key in the second file opens {grouped(lacking)} of them. Take a new backup."
+        said += f", and the resources archive has no key for {grouped(lacking)} of them. Take a new backup."
     elif lacking:
-        said += ", and the second file, which has the keys, is not beside it."
+        said += ", and the resources archive, which has the keys, is not next to the snapshot."
     elif any(key.provider == "kms" for key in closed):
-        said += ", and the key of a KMS is in no backup: a restore needs that KMS."
+        said += ". A KMS key is never part of a backup, so a restore needs that KMS."
     else:
-        said += ", with a cipher that etcdtui does not read."
+        said += " with a cipher that etcdtui does not support."
     return Check(NAME, Outcome.NOT_APPLICABLE, said, details), bool(lacking and has_resources)

@@ -1,4 +1,4 @@
-"""Values that the API server encrypted, and the keys for them in the second file of a backup."""
+"""Decrypts values that the API server encrypted, with the keys from a backup's resources archive."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ from etcdtui.openshift.objects.wire import Undecodable
 from etcdtui.text import clean
 
 CIPHERS: Final = ("aescbc", "aesgcm")
-LARGEST: Final = 64 << 10  # bytes of a configuration; real ones have one or two thousand
+LARGEST: Final = 64 << 10  # real configurations have one or two kilobytes
 _PREFIX: Final = re.compile(rb"k8s:enc:([a-z]{1,20}):v\d:([^:]{0,253}):")
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class KeyId:
-    """A key as a value names it."""
+    """The provider and name by which an encrypted value refers to its key."""
 
     provider: str
     name: str
@@ -45,14 +45,14 @@ class Key:
 
 
 def split_encrypted(value: bytes) -> tuple[KeyId, bytes] | None:
-    """The key and the encrypted part; None if the value is not encrypted."""
+    """Return the key ID and the ciphertext, or None if the value is not encrypted."""
     if match := _PREFIX.match(value):
         return KeyId(match[1].decode(), match[2].decode("utf-8", "replace")), value[match.end() :]
     return None
 
 
 def parse_keys(config: bytes) -> list[Key]:
-    """The keys of an EncryptionConfiguration; none if it cannot be read."""
+    """Return the keys of an EncryptionConfiguration, or an empty list if it cannot be read."""
     try:
         return [
             Key(KeyId(cipher, str(key["name"])), b64decode(key["secret"]))
@@ -75,7 +75,7 @@ def _parse_config(config: bytes) -> Any:
 
 
 def read_archive_keys(resources: Path) -> list[Key]:
-    """The keys in the second file, as far as it can be read; its damage is for ``verify`` to report."""
+    """Return the keys in the resources archive, as far as it is readable. ``verify`` reports any damage."""
     keys: list[Key] = []
     with suppress(*BROKEN), gzip.open(resources, "rb") as inner:
         for archive, member in read_members(Bounded(inner)):
@@ -86,18 +86,18 @@ def read_archive_keys(resources: Path) -> list[Key]:
 
 
 def decrypt_value(etcd_key: bytes, named: KeyId, data: bytes, keys: Iterable[Key]) -> bytes:
-    """Raises Undecodable. Keys may share a name, so each of that name is tried."""
+    """Decrypt a value. Keys may share a name, so every key with that name is tried. Raises Undecodable."""
     if named.provider == "kms":
         raise Undecodable(
-            "It is encrypted by a KMS, whose key is in no backup: only an API server can read it."
+            "It is encrypted by a KMS, whose key is never part of a backup. Only an API server can read it."
         )
     if named.provider not in CIPHERS:
-        raise Undecodable(f"It is encrypted with {named.provider}, which etcdtui does not read.")
-    problem = f"It is encrypted with {named}, which is not in the second file of this backup."
+        raise Undecodable(f"It is encrypted with {named.provider}, which etcdtui does not support.")
+    problem = f"It is encrypted with {named}, which is not in this backup's resources archive."
     for key in keys:
         if key.id == named:
             problem = (
-                f"It is encrypted with {named}, but the key of that name in this backup does not open it."
+                f"It is encrypted with {named}, but the key of that name in this backup does not decrypt it."
             )
             with suppress(InvalidTag, ValueError):
                 if named.provider == "aesgcm":

@@ -1,4 +1,4 @@
-"""An object as a manifest: without what the server sets, without its secrets, as YAML. Pure."""
+"""Turns an object into a YAML manifest, without the fields that the server sets or its secrets. No I/O."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any, Final
 
 import yaml
 
-MASK: Final = "<masked>"  # no base64, so an API server refuses a Secret with it
+MASK: Final = "<masked>"  # not base64, so an API server rejects a Secret that contains it
 _SERVER_FIELDS: Final = (
     "uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp",
     "deletionGracePeriodSeconds", "managedFields", "selfLink",
@@ -16,7 +16,7 @@ _SERVER_FIELDS: Final = (
 _NO_TEXT_IN_GO: Final = re.compile(r"[yn]|[-+]?(0[box][\da-f_]+|[\d_.]+(e[-+]?\d+)?)", re.IGNORECASE)
 _COPIES: Final = re.compile(r"last-applied|original|token-secret\.value")
 _WEBHOOKS: Final = ("github", "gitlab", "bitbucket", "generic")
-# Where other kinds than Secret keep one. A list on the way stands for each of its items.
+# Where kinds other than Secret keep a secret. A list along the path stands for each of its items.
 _SECRET_PATHS: Final = {
     "Route": ("spec.tls.key",),
     "OAuthClient": ("secret", "additionalSecrets"),
@@ -26,7 +26,7 @@ _SECRET_PATHS: Final = {
 
 
 def strip_server_fields(body: dict[str, Any]) -> dict[str, Any]:
-    """A copy that ``oc apply -f`` accepts. Owners and cluster IPs stay."""
+    """Return a copy that ``oc apply -f`` accepts. Owner references and cluster IPs are kept."""
     manifest = deepcopy({name: value for name, value in body.items() if name != "status"})
     for name in _SERVER_FIELDS:
         manifest.get("metadata", {}).pop(name, None)
@@ -34,7 +34,10 @@ def strip_server_fields(body: dict[str, Any]) -> dict[str, Any]:
 
 
 def mask_secrets(body: dict[str, Any]) -> dict[str, Any]:
-    """A copy that shows no secret. An API server refuses it if a field of its own is masked."""
+    """Return a copy that shows no secret.
+
+    An API server rejects the copy if any of the object's own fields is masked.
+    """
     masked, kind = deepcopy(body), str(body.get("kind"))
     if kind == "Secret":
         for part in ("data", "stringData"):
@@ -48,7 +51,8 @@ def mask_secrets(body: dict[str, Any]) -> dict[str, Any]:
     annotations = metadata.get("annotations") if isinstance(metadata, dict) else None
     if isinstance(annotations, dict) and (kind == "Secret" or kind in _SECRET_PATHS or masked != body):
         for name, value in annotations.items():
-            # oc apply and its like keep a copy of the object here, also of values that it no longer has.
+            # oc apply and similar tools keep a copy of the object here, including values that it no longer
+            # has.
             if str(value).lstrip().startswith("{") or _COPIES.search(name):
                 annotations[name] = MASK
     return masked
@@ -66,9 +70,14 @@ def _mask_path(value: Any, path: list[str]) -> None:
 
 
 def _represent_text(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:
-    # Go reads more words as booleans or numbers than PyYAML does. A block would lose other line breaks.
+    # Go parses more words as booleans or numbers than PyYAML does. Block style would lose Unicode line
+    # breaks.
     quoted = _NO_TEXT_IN_GO.fullmatch(text) or any(sign in text for sign in "\x85\u2028\u2029")
-    style = '"' if quoted else "|" if "\n" in text else None
+    style: str | None = None
+    if quoted:
+        style = '"'
+    elif "\n" in text:
+        style = "|"
     return dumper.represent_scalar("tag:yaml.org,2002:str", text, style)
 
 
@@ -82,5 +91,5 @@ _Dumper.add_representer(str, _represent_text)
 
 
 def dump_yaml(body: dict[str, Any]) -> str:
-    """With sorted keys, as ``oc`` prints it. Control characters are escaped."""
+    """Format as YAML with sorted keys, as ``oc`` prints it. Control characters are escaped."""
     return yaml.dump(body, Dumper=_Dumper, allow_unicode=True, width=1 << 30)

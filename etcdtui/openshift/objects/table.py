@@ -31,7 +31,10 @@ def _read_lines() -> dict[str, str]:
 
 
 def find_message(api_version: str, kind: str) -> str | None:
-    """The message of a kind. Its package is named after the first word of the API group."""
+    """Return the protobuf message of a kind, or None if it is unknown.
+
+    The message's package is named after the first word of the API group.
+    """
     group, _, version = api_version.rpartition("/")
     vendor = ".openshift" if group.endswith(".openshift.io") else ""
     message = f"{group.partition('.')[0] or 'core'}{vendor}/{version}.{kind}"
@@ -40,7 +43,7 @@ def find_message(api_version: str, kind: str) -> str | None:
 
 @cache
 def get_fields(message: str) -> Mapping[int, Field]:
-    """By number, in the order of the JSON."""
+    """Return the fields of a message by number, in the order that they have in the JSON."""
     lines = _read_lines()
     text = lines[lines[message][1:]] if lines[message].startswith("=") else lines[message]
     text = re.sub(r"(?<!\w)\.", message.rpartition(".")[0] + ".", text)

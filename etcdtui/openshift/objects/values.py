@@ -18,15 +18,15 @@ from etcdtui.openshift.objects.wire import (
     split_fields,
 )
 
-DEEPEST: Final = 100  # levels; the schemas of large operators have about 40
+DEEPEST: Final = 100  # the schemas of large operators have about 40 levels
 TOO_DEEP: Final = f"It is nested deeper than {DEEPEST} levels."
 EPOCH: Final = datetime(1970, 1, 1)
 
 
 def parse_json(data: bytes) -> Any:
-    """JSON that can be written again, as JSON and as YAML."""
+    """Parse JSON, accepting only what can be written back as JSON and as YAML. Raises Undecodable."""
     try:
-        value = msgspec.json.decode(data)  # unlike json, it refuses NaN and half a surrogate pair
+        value = msgspec.json.decode(data)  # unlike json, it rejects NaN and lone surrogates
     except RecursionError as exc:
         raise Undecodable(TOO_DEEP) from exc
     except (msgspec.DecodeError, ValueError) as exc:

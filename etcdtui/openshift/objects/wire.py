@@ -7,26 +7,26 @@ from typing import Final
 from etcdtui.errors import EtcdTuiError
 
 Raw = int | bytes
-_FIXED: Final = {1: 8, 5: 4}  # bytes, by wire type
+_FIXED: Final = {1: 8, 5: 4}
 _ALL_BITS: Final = (1 << 64) - 1
 
 
 class Undecodable(EtcdTuiError):
-    """A stored value gives no object. The message never quotes the value."""
+    """A stored value cannot be decoded into an object. The message never quotes the value."""
 
 
 def read_varint(data: bytes, at: int) -> tuple[int, int]:
-    """The number, and where it ends."""
+    """Return the number and the offset after it."""
     number = 0
     for place, byte in enumerate(data[at : at + 10]):
         number |= (byte & 0x7F) << 7 * place
         if byte < 0x80:
             return number & _ALL_BITS, at + place + 1
-    raise Undecodable("It is damaged: a number has no end.")
+    raise Undecodable("It is damaged: a number is not terminated.")
 
 
 def split_fields(data: Raw) -> dict[int, list[Raw]]:
-    """All occurrences of each field of a message."""
+    """Return all occurrences of each field of a message, by field number."""
     data = require_bytes(data)
     fields: dict[int, list[Raw]] = {}
     at, end = 0, len(data)
@@ -46,7 +46,7 @@ def split_fields(data: Raw) -> dict[int, list[Raw]]:
 
 def require_bytes(raw: Raw) -> bytes:
     if isinstance(raw, int):
-        raise Undecodable("It is damaged: a number stands in the place of a text.")
+        raise Undecodable("It is damaged: there is a number where a string should be.")
     return raw
 
 
@@ -56,7 +56,7 @@ def read_text(raw: Raw) -> str:
 
 def read_integer(raw: Raw) -> int:
     if not isinstance(raw, int):
-        raise Undecodable("It is damaged: a text stands in the place of a number.")
+        raise Undecodable("It is damaged: there is a string where a number should be.")
     return raw - (raw >> 63 << 64)
 
 

@@ -1,7 +1,6 @@
-"""Approval of certificate requests after a confirmation; requests that do
-not match are listed and left alone.
+"""Approves certificate requests after a confirmation. Requests that do not match are listed and left alone.
 
-Only requests that were shown are approved: later ones are shown in the next round.
+Only requests that were shown are approved. Later ones are shown in the next round.
 """
 
 from __future__ import annotations
@@ -32,8 +31,8 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import age, clean, counted, listed
 
-ROUND = 3  # requests shown at a time, so that each can be read completely
-PAUSE = 2.0  # seconds between two polls
+ROUND = 3  # few enough that each can be read completely
+PAUSE = 2.0  # seconds
 
 
 @dataclass(slots=True)
@@ -42,14 +41,16 @@ class _Round:
 
     shown: frozenset[tuple[str, str]] = frozenset()
     approved: list[str] = field(default_factory=list)
-    clients: bool = False  # a client certificate was among them
+    clients: bool = False
     more: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class Until:
-    """A condition to wait for after the approval, at most ``patience`` seconds; ``ways`` are the alternatives
-    to waiting. New requests are shown meanwhile."""
+    """A condition to wait for after the approval, for at most ``timeout`` seconds.
+
+    New requests are shown in the meantime. ``alternatives`` tells the user what to do after a timeout.
+    """
 
     check: Check
     patience: float
@@ -58,10 +59,11 @@ class Until:
 
 @dataclass(frozen=True, slots=True)
 class Approving:
-    """Criteria and texts for the approval of requests. All functions raise the API's errors.
+    """The criteria and texts for approving requests. All functions raise the API's errors.
 
-    ``awaited``: expected nodes with their known names and addresses. ``path``: API path of requests.
-    ``whom``: the nodes as named in sentences. ``question``: asked about the shown requests.
+    ``get_expected_nodes`` returns the nodes with their known names and addresses. ``nodes_description`` is
+    how messages refer to those nodes. ``make_question`` returns what the user is asked about the displayed
+    requests.
     """
 
     awaited: Callable[[KubernetesApi], Mapping[str, Collection[str]]]
@@ -70,7 +72,7 @@ class Approving:
     question: Callable[[Sequence[CertificateRequest]], str]
 
     def approvable(self, api: KubernetesApi) -> list[CertificateRequest]:
-        """Pending requests that match completely, oldest first."""
+        """Return the pending requests that match completely, oldest first."""
         pending = self.pending(api)
         if not pending:
             return []
@@ -78,30 +80,30 @@ class Approving:
         return [r for r in pending if csrs.may_approve(r, awaited).allowed]
 
     def pending(self, api: KubernetesApi) -> list[CertificateRequest]:
-        """All undecided requests, oldest first."""
+        """Return all undecided requests, oldest first."""
         requests = csrs.parse_all(api.get_list(self.path(api)))
         return [r for r in requests if r.state is CsrState.PENDING]
 
     def unapproved(self, api: KubernetesApi) -> list[str]:
-        """Sentences about pending requests that do not match."""
+        """Return a message for each pending request that does not match."""
         awaited = self.awaited(api)
         verdicts = [csrs.may_approve(r, awaited) for r in self.pending(api)]
         return [verdict.reason for verdict in verdicts if not verdict.allowed]
 
     @property
     def waits(self) -> Check:
-        """Whether an approvable request is waiting."""
+        """A check that passes while an approvable request is pending."""
 
         def check(world: StepContext) -> CheckResult:
             found = self.approvable(world.objects())
             if found:
                 return CheckResult(True, found[0].sentence(world.now()))
-            return CheckResult(False, f"No request of {self.whom} waits.")
+            return CheckResult(False, f"No request from {self.whom} is pending.")
 
         return check
 
     def step(self, key: str, title: str, why: str, until: Until | None = None) -> Step:
-        """A step that shows matching requests and approves them; skipped if there are none."""
+        """Build a step that shows matching requests and approves them. It is skipped if there are none."""
         asked = _Round()
         return Step(
             key=key,
@@ -111,7 +113,7 @@ class Approving:
                 partial(self._work, asked, until),
                 argv=("oc", "adm", "certificate", "approve", "…"),
                 repeat_if=lambda world: CheckResult(
-                    asked.more, "More requests wait." if asked.more else "No more requests wait."
+                    asked.more, "More requests are pending." if asked.more else "No more are pending."
                 ),
             ),
             gate=Gate(GateKind.CONFIRM, prompt="Each request is shown before it is approved."),
@@ -126,14 +128,14 @@ class Approving:
             return CheckResult(False, f"{counted(len(waiting), 'request')} can be approved.")
         if until is not None:
             return until.check(world)
-        return CheckResult(True, f"No request of {self.whom} waits for approval.{self._others(world)}")
+        return CheckResult(True, f"No request from {self.whom} is pending.{self._others(world)}")
 
     def _ask(self, asked: _Round, world: StepContext) -> Gate:
         asked.shown = frozenset()
         try:
             waiting = self.approvable(world.objects())
         except EtcdTuiError as exc:
-            return Gate(GateKind.CONFIRM, prompt=f"{exc} Try again? Nothing is approved unseen.")
+            return Gate(GateKind.CONFIRM, prompt=f"{exc} Try again? You see each request before approval.")
         if not waiting:
             return Gate()
         shown = waiting[:ROUND]
@@ -161,11 +163,19 @@ class Approving:
         found = self._more(asked, until, world, report)
         if not found.allowed:
             return found
-        said = f"Approved: {listed(asked.approved)}." if asked.approved else "No request was left to approve."
-        told = f"{said}{' ' if found.reason else ''}{found.reason}{self._others(world)}"
+        if asked.approved:
+            message = f"Approved: {listed(asked.approved)}."
+        else:
+            message = "No request was left to approve."
+        if found.reason:
+            message += f" {found.reason}"
+        message += self._others(world)
         again = until is None and asked.clients and not asked.more
-        then = f"In a minute or two each node requests its serving certificate: {WriteKey.REQUESTS} again"
-        return CheckResult(True, told, {NEXT_STEPS: [then]} if again else {})
+        then = (
+            "Each node will request its serving certificate in a minute or two. "
+            f"Approve that too: {WriteKey.REQUESTS}"
+        )
+        return CheckResult(True, message, {NEXT_STEPS: [then]} if again else {})
 
     def _more(self, asked: _Round, until: Until | None, world: StepContext, report: Reporter) -> CheckResult:
         """Wait for a new request that has not been shown, or for the condition."""
@@ -186,7 +196,7 @@ class Approving:
                 raise Cancelled("Stopped while waiting.")
 
     def _approve(self, api: KubernetesApi, shown: CertificateRequest, now: float, report: Reporter) -> bool:
-        """Approve a request; returns False if it changed since it was shown, so that it is shown again."""
+        """Approve a request. Return False if it has changed since it was shown, so that it is shown again."""
         path = self.path(api)
         try:
             document = api.get(f"{path}/{shown.name}")
@@ -194,7 +204,7 @@ class Approving:
             if request is None or request.uid != shown.uid:
                 return False
             if request.state in {CsrState.APPROVED, CsrState.ISSUED}:
-                return True  # by an earlier attempt whose answer was lost
+                return True  # by an earlier attempt whose response was lost
             if not csrs.may_approve(request, self.awaited(api)).allowed:
                 return False
             report.before_change()
@@ -208,4 +218,4 @@ class Approving:
             left = self.unapproved(world.objects())
         except EtcdTuiError:
             return ""
-        return f" Not approved: {' '.join(left[:3])}" if left else ""
+        return f" {' '.join(left[:3])}" if left else ""

@@ -19,7 +19,7 @@ from etcdtui.text import clean
 
 KIND = "requests"
 READY_WITHIN = 600.0  # seconds from an approval to a node that is Ready
-SHOWN = 4  # requests listed in the plan
+SHOWN = 4  # in the plan's summary
 
 _WHY = (
     "An approved request lets a node into the cluster. Only requests of known nodes are offered. A node "
@@ -39,8 +39,11 @@ class CsrRequest:
 
 
 def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str, node: str = "") -> Procedure:
-    """Plan for the requests waiting now; with ``node``, also for its later ones until it is Ready. Queries
-    the API, which may take some seconds. Raises NotAllowed if there is nothing to approve."""
+    """Plan the approval of the requests that are pending now.
+
+    With ``node``, its later requests are approved too, until it is Ready. Queries the API, which may take a
+    few seconds. Raises NotAllowed if there is nothing to approve.
+    """
     requests = approving()
     try:
         api = world.objects()
@@ -50,15 +53,17 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str, node: st
             f"The certificate requests cannot be read: {exc.message}", exc.hint, code=Refusal.NO_API
         ) from exc
     if not waiting:
-        more = f" Not approved here: {' '.join(left[:3])}" if left else ""
+        more = f" {' '.join(left[:3])}" if left else ""
         raise NothingToDo(
-            f"No certificate request of a known node waits.{more}", "oc get csr lists them all."
+            f"No certificate request from a known node is pending.{more}", "To list them all: oc get csr"
         )
     reasons = (*(request.sentence(world.now()) for request in waiting), *left)
     summary = tuple((clean(request.name, 40), request.wanted) for request in waiting[:SHOWN])
     rest = len(waiting) - len(summary)
     made = build(procedure_id, view.name, CsrRequest(node), reasons)
-    return replace(made, summary=(*summary, *((("More", str(rest)),) if rest else ())))
+    if rest:
+        summary += (("More", str(rest)),)
+    return replace(made, summary=summary)
 
 
 def build(procedure_id: str, cluster: str, decided: CsrRequest, reasons: tuple[str, ...] = ()) -> Procedure:
@@ -68,7 +73,7 @@ def build(procedure_id: str, cluster: str, decided: CsrRequest, reasons: tuple[s
     title = f"Approve certificate requests of {cluster}"
     return Procedure(
         *(KIND, procedure_id, cluster, title, decided, (step,), reasons),
-        action="Check and ask",
+        action="Review requests",
         noun="approval",
     )
 
@@ -81,7 +86,7 @@ def _ready(world: StepContext, node: str) -> CheckResult:
 
 
 def approving() -> Approving:
-    """The requests of all known nodes, including workers."""
+    """Return an approver for the requests of all known nodes, including workers."""
     return Approving(
         awaited=known_nodes,
         path=_path,
@@ -91,7 +96,7 @@ def approving() -> Approving:
 
 
 def known_nodes(api: KubernetesApi) -> dict[str, set[str]]:
-    """Each node with its names and addresses in the API."""
+    """Return each node with its names and addresses in the API."""
     found: dict[str, set[str]] = {}
     for document in api.get_list(NODES):
         meta, status = document.get("metadata"), document.get("status")

@@ -31,16 +31,18 @@ _PARTS = ("take", "verify", "bring", "prove", "manifest")  # and every "store â€
 
 
 def describe_reused_backup(view: ClusterView) -> str:
-    """For the summary of a plan: the backup that makes a new one unnecessary; empty if there is none."""
+    """Describe the recent backup that makes a new one unnecessary. Return "" if there is none."""
     newest = last_proven(view, off_cluster=True)
     if newest is None or newest.taken is None or view.now - newest.taken > YOUNG_BACKUP:
         return ""
     clock_time = time.strftime("%H:%M", time.localtime(newest.taken))
-    return f"using the one of {clock_time} ({age(view.now - newest.taken)} old)"
+    return f"using the one from {clock_time} ({age(view.now - newest.taken)} old)"
 
 
 def steps(procedure_id: str, cluster: str, decided: BackupDecision | None) -> tuple[Step, ...]:
-    """Optional steps that take a backup (none without ``decided``), then the check for a fresh one."""
+    """Build the optional steps that take a backup (none without ``decision``), then the check for a fresh
+    one.
+    """
     prompt = "Take a backup first? Without one, a failed replacement cannot be undone."
     made = taken(procedure_id, cluster, decided, prompt, done=fresh_backup) if decided else ()
     return (*(replace(step, phase=BACKUP) for step in made), _proven())
@@ -49,16 +51,20 @@ def steps(procedure_id: str, cluster: str, decided: BackupDecision | None) -> tu
 def taken(
     procedure_id: str, cluster: str, decided: BackupDecision, prompt: str, *, done: Check | None
 ) -> tuple[Step, ...]:
-    """Optional steps of this backup; ``prompt`` offers it,
-    unless the check ``done`` finds one."""
+    """Build the steps of a backup that the user may decline.
+
+    ``prompt`` offers the backup, unless the check ``has_backup`` finds one.
+    """
     made = backup.build(procedure_id, cluster, decided)
     chosen = [s for s in made.steps if s.key in _PARTS or s.key.startswith("store ")]
     return tuple(_offered(s, prompt, done) if s.key == "take" else _only_if_taken(s) for s in chosen)
 
 
 def _offered(step: Step, offer: str, done: Check | None) -> Step:
-    """The offer to take a backup. If none is possible now, the prompt says so
-    instead of blocking the procedure."""
+    """Turn the step into an offer to take a backup.
+
+    If no backup is possible now, the prompt says so instead of blocking the procedure.
+    """
 
     def ask(world: StepContext) -> Gate:
         refusals = [why for check in step.prechecks if (why := _refusal(check, world))]
@@ -80,7 +86,7 @@ def _refusal(check: Check, world: StepContext) -> str:
 
 def _only_if_taken(step: Step) -> Step:
     def nothing(world: StepContext) -> CheckResult:
-        # An attempt that failed has left its output, too.
+        # A failed attempt also leaves output behind.
         refused = any(world.fact("take", name) is True for name in ("skipped", "declined", "not_needed"))
         if world.output_of("take") and not refused:
             return CheckResult(False, "A backup was taken.")
@@ -93,7 +99,7 @@ def _proven() -> Step:
     return Step(
         key="backup",
         title="Take a fresh backup",
-        why="The next steps cannot be undone. A verified backup of the last hour is needed.",
+        why="The next steps cannot be undone. They require a verified backup from the last hour.",
         phase=BACKUP,
         action=ManualTask((ManualCommand(name_command("backup"), "this machine"),)),
         already_done=fresh_backup,

@@ -1,4 +1,4 @@
-"""Approval of the new host's certificate requests; others are left alone."""
+"""Approves the certificate requests of the new host. Other requests are left alone."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecis
 
 
 def step(decided: ReplaceDecision, key: str, title: str) -> Step:
-    """A step that offers requests for approval; skipped if nothing waits for it."""
+    """Build a step that offers the new host's requests for approval. It is skipped if none is pending."""
     return _approving(decided).step(
         key,
         title,
@@ -25,7 +25,7 @@ def step(decided: ReplaceDecision, key: str, title: str) -> Step:
 
 
 def waits(decided: ReplaceDecision) -> Check:
-    """Whether a request of the new host waits for approval."""
+    """Return a check that passes while a request from the new host is pending."""
     return _approving(decided).waits
 
 
@@ -50,7 +50,7 @@ def _question(decided: ReplaceDecision, shown: Sequence[CertificateRequest]) -> 
 
 
 def awaited_nodes(decided: ReplaceDecision, api: KubernetesApi) -> dict[str, set[str]]:
-    """Expected nodes, each with the known names and addresses of its machine and of the node itself."""
+    """Return the expected nodes, each with the known names and addresses of its machine and of the node."""
     known = {m.name for m in decided.remaining}
     names_by_node: dict[str, set[str]] = {}
     new = decided.platform.successor.get("metadata")
@@ -80,10 +80,11 @@ def awaited_nodes(decided: ReplaceDecision, api: KubernetesApi) -> dict[str, set
 def _named_otherwise(
     decided: ReplaceDecision, api: KubernetesApi, nodes: Sequence[dict[str, object]]
 ) -> set[str]:
-    """Possible names of a rebuilt host, until one with the old name exists or requests a certificate.
+    """Return the other names that a rebuilt host may have.
 
-    Every control plane node without a member, and unknown nodes that request a certificate with the
-    bootstrapper's token.
+    These are the control plane nodes without a member, and unknown nodes that request a certificate with the
+    bootstrapper's token. There are none once a node with the old name is Ready or has requested a
+    certificate.
     """
     own = decided.target.name
     control = parse_nodes(nodes)

@@ -1,4 +1,4 @@
-"""Evidence that a member is down, collected from independent sources and weighed. Pure.
+"""Collects evidence that a member is down from independent sources, and weighs it. No I/O.
 
 A removal needs two sources that say so and none that contradicts.
 """
@@ -20,8 +20,9 @@ from etcdtui.model.problems import Fault
 from etcdtui.refusals import Refusal
 from etcdtui.text import listed
 
-ENOUGH = 2  # sources
-MAX_OPERATOR_LAG_SECONDS = 180.0  # it caches the members' health for a minute, and was seen to need 100 s
+ENOUGH = 2
+# The operator caches the members' health for a minute, and has been seen to take 100 s.
+MAX_OPERATOR_LAG_SECONDS = 180.0
 OPERATOR_LAGS = "the etcd operator has not noticed the failure. Try again within about two minutes."
 _ALIVE = frozenset(
     {
@@ -40,8 +41,11 @@ _NOT_ABOUT_IT = frozenset(
 
 @dataclass(frozen=True, slots=True)
 class Sign:
-    """The evidence of one source. ``dead`` False: the member is alive, or
-    another machine has taken its place. ``may_lag``: the failure is too recent for this source to know it."""
+    """What one source says about the member.
+
+    ``is_down`` is False if the member is alive, or if another machine has taken its place. ``may_lag`` is
+    True if the failure is too recent for this source to know about it.
+    """
 
     source: str
     dead: bool
@@ -50,13 +54,15 @@ class Sign:
 
 
 def is_only_lagging(signs: Sequence[Sign]) -> bool:
-    """Whether the member is seen down, and only a source that may not know it yet contradicts."""
+    """Return whether the member is reported down, contradicted only by sources that may not know it yet."""
     against = [sign for sign in signs if not sign.dead]
     return 0 < len(against) < len(signs) and all(sign.may_lag for sign in against)
 
 
 def weigh(name: str, signs: Sequence[Sign]) -> CheckResult:
-    """The verdict: two sources for, none against; the sentence names them."""
+    """Allow the removal if two sources say that the member is down and none contradicts. The reason lists
+    them.
+    """
     dead = [sign for sign in signs if sign.dead]
     alive = [sign for sign in signs if not sign.dead]
     evidence = "; ".join(sign.sentence for sign in dead)
@@ -67,26 +73,26 @@ def weigh(name: str, signs: Sequence[Sign]) -> CheckResult:
         if not dead:
             return CheckResult(
                 False,
-                f"{name} answers after all: {against}. It must not be removed. End this run.",
+                f"{name} answers after all: {against}. It must not be removed. Stop this run.",
             )
         return CheckResult(
             False,
             f"The sources disagree about {name}: {evidence}; but {against}. Removing a healthy member "
-            "would cost a voter. Find out which of them is wrong first.",
+            "would cost a voter. Find out which source is wrong first.",
         )
     sources = list(dict.fromkeys(sign.source for sign in dead))
     if len(sources) < ENOUGH:
-        seen = f"only one source says so: {evidence}" if dead else "no source says so"
+        seen = f"Only one source says so: {evidence}" if dead else "No source says so"
         return CheckResult(
             False,
-            f"It is not certain that {name} is down, {seen}. If only the network is broken, a healthy voter "
-            "would be lost. Check it from a second host, or through the API.",
+            f"It is not certain that {name} is down. {seen}. If this is only a network fault, removing it "
+            "would cost a healthy voter. Check it from a second host or through the API.",
         )
-    return CheckResult(True, f"{name} is down by {len(sources)} sources: {evidence}.")
+    return CheckResult(True, f"{name} is down according to {len(sources)} sources: {evidence}.")
 
 
 def signs_of(view: ClusterView, target: Member) -> tuple[Sign, ...]:
-    """Evidence from the present view: etcd through the query host, the member's own host, the API."""
+    """Collect evidence from the current view: etcd via the query host, the member's own host, and the API."""
     row = judge(view).member(target.id)
     if row is None:
         return ()
@@ -94,45 +100,45 @@ def signs_of(view: ClusterView, target: Member) -> tuple[Sign, ...]:
 
 
 def signs_probed(probe: Probe, own_host: str) -> tuple[Sign, ...]:
-    """Evidence from a probe: its client port tried from other hosts, the container on its ``own_host``."""
+    """Collect evidence from a probe: connections to the member from other hosts, and its container."""
     tries = probe.of(Port.CLIENT) or probe.of(Port.PEER)  # a member that never started has no client port
     signs = [sign for tried in tries if (sign := _tried(tried, own_host)) is not None]
     own = probe.own
     if own is not None and own.runtime:
         container = own.container
         if container is None:
-            signs.append(Sign("container", True, f"no etcd container is on {own.name}"))
+            signs.append(Sign("container", True, f"there is no etcd container on {own.name}"))
         elif not container.running:
-            code = f" with exit code {container.exit_code}" if container.exit_code is not None else ""
-            signs.append(Sign("container", True, f"its container on {own.name} has ended{code}"))
+            code = f" with code {container.exit_code}" if container.exit_code is not None else ""
+            signs.append(Sign("container", True, f"its container on {own.name} has exited{code}"))
     return tuple(signs)
 
 
 def _tried(tried: Try, own_host: str) -> Sign | None:
     source = f"seen from {tried.host}"
     if tried.health is not None and tried.health.status == 200:
-        return Sign(source, False, f"{tried.target} says that it is healthy, asked from {tried.host}")
-    if tried.host == own_host:  # its own host is no independent source
+        return Sign(source, False, f"{tried.target} reports that it is healthy (via {tried.host})")
+    if tried.host == own_host:  # its own host is not an independent source
         return None
     if tried.problem is not None and tried.problem.fault in _NOT_ABOUT_IT:
         return None
     if not tried.connected:
-        return Sign(source, True, f"from {tried.host} {tried.target} does not answer")
+        return Sign(source, True, f"{tried.target} is unreachable from {tried.host}")
     return None
 
 
 def _by_etcd(view: ClusterView, row: MemberHealth) -> list[Sign]:
-    source, through = f"seen from {view.speaking}", f" (asked from {view.speaking})"
+    source, through = f"seen from {view.speaking}", f" (via {view.speaking})"
     if row.state in _ALIVE:
         return [Sign(source, False, f"its etcd {in_words(row.state)} and answers{through}")]
     if row.state is MemberState.FOREIGN:
-        reason = row.problem.message.rstrip(".") if row.problem else "somebody else answers at its address"
+        reason = row.problem.message.rstrip(".") if row.problem else "something else answers at its address"
         return [Sign(source, False, reason)]
     if row.state is MemberState.TLS:
-        words = "its etcd takes connections, only its certificate is not accepted: renew that, do not replace"
+        words = "its etcd accepts connections, but its certificate is rejected; renew the certificate instead"
         return [Sign(source, False, words)]
     if row.state is MemberState.UNSTARTED:
-        return [Sign("the member list", True, "by etcd's own list it never started")]
+        return [Sign("the member list", True, "etcd's member list shows that it never started")]
     if row.state in {MemberState.DOWN, MemberState.SILENT}:
         return [Sign(source, True, f"its etcd {in_words(row.state)}{through}")]
     return []
@@ -142,12 +148,13 @@ def _by_its_host(view: ClusterView, row: MemberHealth) -> list[Sign]:
     host = row.host
     if host is None or host.link.problem is None or host.link.problem.fault in _NOT_ABOUT_IT:
         return []
-    if host.reach is not Reach.SSH:  # its source would be the kubelet, like the node's condition
+    # any other transport depends on the kubelet, as the node's condition does
+    if host.reach is not Reach.SSH:
         return []
     here = any(h is not host and h.link.current(view.now, FRESH) is not None for h in view.hosts)
-    if not here:  # else our own network may be down
+    if not here:  # our own network may be down
         return []
-    return [Sign("SSH", True, f"{host.name} does not answer over SSH, other hosts do")]
+        return [Sign("SSH", True, f"{host.name} does not answer over SSH, but other hosts do")]
 
 
 def _by_api(view: ClusterView, target: Member) -> list[Sign]:
@@ -172,7 +179,8 @@ def _by_operator(view: ClusterView, facts: ApiFacts, target: Member) -> list[Sig
 
 def _named(message: str, target: Member) -> bool:
     hosts = [url.partition("://")[2].rpartition(":")[0] for url in target.peer_urls]
-    for name in [target.name] if target.name else [f"NAME-PENDING-{host}" for host in hosts]:
+    names = [target.name] if target.name else [f"NAME-PENDING-{host}" for host in hosts]
+    for name in names:
         if re.search(rf"(?<![\w.-]){re.escape(name)} (?:is unhealthy|has not started)", message):
             return True
     return False
@@ -199,12 +207,12 @@ def _by_node(facts: ApiFacts, name: str) -> list[Sign]:
 
 
 def in_one(signs: Sequence[Sign]) -> str:
-    """All evidence that the member is down, for the plan."""
+    """List all evidence that the member is down, for the plan."""
     return listed([sign.sentence for sign in signs if sign.dead])
 
 
 def in_short(signs: Sequence[Sign]) -> str:
-    """The first piece of evidence that it is down, and the other sources that agree."""
+    """Return the first piece of evidence that the member is down, and the other sources that agree."""
     dead = [sign for sign in signs if sign.dead]
     if not dead:
         return ""

@@ -45,11 +45,12 @@ class Command:
 
 @dataclass(frozen=True, slots=True)
 class Platform:
-    """Facts from the API at planning time. ``operator`` False: no operator adds members, the procedure does.
+    """Facts from the API at planning time.
 
-    ``overrides`` is the operator's previous ``unsupportedConfigOverrides``, ``secrets`` maps names to UIDs,
-    ``successor`` is the new Machine in full. ``node_uid`` is the old Node's, empty if none is to be deleted;
-    older records have None, and delete it only after the new host has joined.
+    If ``operator`` is False, no operator adds members, so the procedure does. ``overrides`` is the operator's
+    previous ``unsupportedConfigOverrides``, ``secrets`` maps names to UIDs, and ``successor`` is the full
+    manifest of the new Machine. ``node_uid`` is the UID of the old Node, or empty if no Node is to be
+    deleted. Older records have None there, and delete the Node only after the new host has joined.
     """
 
     operator: bool = False
@@ -87,8 +88,10 @@ class ReplaceDecision:
     learner: bool = False  # the new member starts as a learner
     ailing: tuple[int, ...] = ()  # other failed voters, to be replaced later
     together: tuple[Member, ...] = ()
-    beside: bool = False  # old data is kept beside etcd's folder; older records: inside it
-    hostname: str | None = None  # the result of ``find_alias`` then; older records have none
+    # old data is kept next to etcd's directory; in older records, inside it
+    beside: bool = False
+    # The host's name as resolved at planning time; older records have none
+    hostname: str | None = None
 
     @property
     def name(self) -> str:
@@ -97,11 +100,13 @@ class ReplaceDecision:
     @property
     def phrase(self) -> str:
         """The text to type for the removal: the member's name, or its ID if the name is ambiguous."""
-        return self.target.hex_id if self.target.apart else self.target.name or self.target.hex_id
+        if self.target.apart:
+            return self.target.hex_id
+        return self.target.name or self.target.hex_id
 
     @property
     def only_removed(self) -> bool:
-        """Whether the member is removed without a replacement: no guard, secrets or host involved."""
+        """Whether the member is only removed. The quorum guard, secrets and host are then left alone."""
         return self.case in {Case.SURPLUS, Case.UNSTARTED, Case.FORMER}
 
     @property
@@ -117,24 +122,24 @@ class ReplaceDecision:
 
     @property
     def after(self) -> tuple[Member, ...]:
-        """Members of ``together`` that are still removed when this one is added."""
+        """Members of ``together`` that are removed, but not yet added again, when this one is added."""
         ids = [m.id for m in self.together]
         return self.together[ids.index(self.target.id) + 1 :] if self.target.id in ids else ()
 
     @property
     def turn(self) -> tuple[int, ...]:
-        """IDs marked when this member's removal is judged: itself, then those after it."""
+        """The IDs that count as marked when this member's removal is judged: its own, then those replaced
+        later.
+        """
         return (self.target.id, *(m.id for m in self.after))
 
     @property
     def voters(self) -> int:
-        """Number of voters at the end."""
         comes = 0 if self.only_removed else 1 + len(self.before)
         return comes + sum(1 for m in self.remaining if not m.learner)
 
     @property
     def tolerance(self) -> int:
-        """Failure tolerance at the end."""
         return max(0, (self.voters - 1) // 2 - len(self.ailing))
 
     @property
@@ -147,7 +152,7 @@ class ReplaceDecision:
 
     @property
     def manifest_aside(self) -> str:
-        """Beside the folder that the kubelet reads, on the same filesystem."""
+        """A path next to the directory that the kubelet reads, on the same filesystem."""
         folder = posixpath.dirname(self.layout.at(self.layout.manifests))
         return f"{folder}/etcd-pod.replaced-{self.stamp}.yaml"
 
@@ -161,7 +166,7 @@ class ReplaceDecision:
 
     @property
     def initial_cluster(self) -> str:
-        """ETCD_INITIAL_CLUSTER for the new member, which etcdctl prints without members that have no name."""
+        """ETCD_INITIAL_CLUSTER for the new member. Like etcdctl, it leaves out members that have no name."""
         there = (*(m for m in self.remaining if m not in self.after), *self.before)
         known = [(m.name, url) for m in there if m.name for url in m.peer_urls]
         new = [(self.target.name, url) for url in self.target.peer_urls]

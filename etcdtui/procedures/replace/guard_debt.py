@@ -1,7 +1,7 @@
-"""Reminder that the quorum guard is still off, from the journal, or else from the API.
+"""Reminds the user that the quorum guard is still off, based on the journal or else on the API.
 
-The record says that the guard will be turned off before that happens, so neither an abort nor kill -9 can
-hide it. Only the API knows a guard that somebody else turned off.
+The journal records that the guard will be turned off before that happens, so neither an abort nor kill -9 can
+hide it. Only the API shows a guard that somebody else turned off.
 """
 
 from __future__ import annotations
@@ -41,8 +41,8 @@ class GuardReminder:
     def sentence(self, now: float) -> str:
         if not self.run:
             return (
-                f"The quorum guard of {clean(self.cluster)} is off, and not by a run of this machine. First "
-                "ask whether somebody is replacing a member."
+                f"The quorum guard of {clean(self.cluster)} is off, but no run on this machine turned it "
+                "off. First find out whether somebody is replacing a member."
             )
         return (
             f"The quorum guard of {clean(self.cluster)} has been off for {age(now - self.since)}: "
@@ -72,15 +72,15 @@ def _warn_of_missing_members(view: ClusterView) -> str:
     if not health.nodes:
         return ""
     return (
-        f"Only {health.quorum.voters} of {health.nodes} members vote. With the quorum guard on, the etcd "
-        "operator may not add the others: turn it on after they have joined."
+        f"Only {health.quorum.voters} of {health.nodes} members are voting. With the quorum guard on, the "
+        "etcd operator might not add the others. Turn it on after they have joined."
     )
 
 
 def owed(runs: Iterable[RunRecord]) -> tuple[GuardReminder, ...]:
-    """Reminders for the runs of one cluster that are no longer active, newest first.
+    """Return a reminder for each inactive run of a cluster that left the quorum guard off, newest first.
 
-    A guard turned on by the run itself, or by any later one, needs none.
+    No reminder is needed if the run itself or any later one turned the guard on.
     """
     ordered = sorted(runs, key=lambda run: run.began, reverse=True)
     reminders = []
@@ -94,20 +94,20 @@ def owed(runs: Iterable[RunRecord]) -> tuple[GuardReminder, ...]:
 
 
 def back_on(debt: GuardReminder, view: ClusterView) -> bool:
-    """Whether the API has shown since that the guard is on: somebody turned it on by hand."""
+    """Return whether the API has since shown the quorum guard on, because somebody turned it on by hand."""
     facts, read = view.api.current(view.now, FRESH_API), view.api.at or 0.0
-    # Without conditions the operator's resource could not be read.
+    # If there are no conditions, the operator's resource could not be read.
     return bool(facts and facts.conditions and not facts.guard_off) and read > debt.since + FRESH_API
 
 
 def by_others(view: ClusterView) -> tuple[GuardReminder, ...]:
-    """A reminder if the API says that the guard is off."""
+    """Return a reminder that belongs to no run if the API says that the quorum guard is off."""
     facts = view.api.current(view.now, FRESH_API)
     return (GuardReminder("", view.name, "", "", view.now),) if facts is not None and facts.guard_off else ()
 
 
 def _open(run: RunRecord) -> float | None:
-    """Time when the run turned the guard off, epoch seconds; None if it has turned it on again since."""
+    """Return when the run turned the quorum guard off (epoch seconds), or None unless it left it off."""
     since = None
     for entry in run.entries:
         if entry.kind == "work" and entry.step == GUARD_OFF:
@@ -127,7 +127,7 @@ def _put_on(entry: Entry) -> bool:
 
 
 def plan(debt: GuardReminder, *, procedure_id: str) -> Procedure:
-    """Turn the guard on again."""
+    """Plan turning the quorum guard on again."""
     return build(procedure_id, debt.cluster, GuardDecision(debt.overrides))
 
 

@@ -1,4 +1,7 @@
-"""Decision on a member marked for removal. The dashboard imports this at its start, so it imports little."""
+"""The decision on a member that is marked for removal.
+
+The dashboard imports this module at start-up, so it imports little.
+"""
 
 from __future__ import annotations
 
@@ -25,11 +28,11 @@ class Standing(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Judgement:
-    """Decision on a removal. ``sentence``: the decision and its reason,
-    ``arithmetic``: the quorum after the removal.
+    """The decision on a removal.
 
-    ``hint``: the alternative. ``warning``: a reason against an allowed removal. ``instead``: the better
-    command. ``only_removed``: the member is not replaced.
+    ``message`` gives the decision and its reason, and ``quorum_after`` describes the quorum after the
+    removal. ``hint`` is the alternative. ``warning`` is a reason against a removal that is allowed, and
+    ``better_command`` is what to run instead. ``is_removal_only`` means that the member is not replaced.
     """
 
     standing: Standing

@@ -37,7 +37,10 @@ JOIN = 600.0
 
 
 def steps(decided: ReplaceDecision) -> tuple[Step, ...]:
-    """Delete the machine, create one, wait for its node; none if the machine stays."""
+    """Build the steps that delete the machine, create a new one and wait for its node.
+
+    There are no steps if the machine stays.
+    """
     how = decided.platform.rebuild
     if how is MachineReplacement.STAYS:
         return ()
@@ -61,7 +64,9 @@ def steps(decided: ReplaceDecision) -> tuple[Step, ...]:
 
 
 def late_requests(decided: ReplaceDecision) -> tuple[Step, ...]:
-    """Another approval step: a kubelet may be Ready before it requests its serving certificate."""
+    """Build a second approval step, because a kubelet may be Ready before it requests its serving
+    certificate.
+    """
     if not decided.gets_new_node:
         return ()
     return (replace(csr_steps.step(decided, "csr late", "Approve late certificate requests"), phase=MEMBER),)
@@ -83,7 +88,7 @@ def _delete(decided: ReplaceDecision) -> Step:
     def work(world: StepContext, report: Reporter) -> CheckResult:
         api = patiently(report, lambda: world.objects())
         if not patiently(report, lambda: _going(api, name, uid)).allowed:
-            # The API may have been away for long, and the member may have returned meanwhile.
+            # The API may have been down for a long time, and the member may have returned in the meantime.
             fit = patiently(report, lambda: still_its(world))
             if not fit.allowed:
                 return fit
@@ -93,14 +98,14 @@ def _delete(decided: ReplaceDecision) -> Step:
     gate = Gate(
         GateKind.PHRASE,
         name,
-        f"Delete the machine {name}? Its host and disk are lost.",
+        f"Delete the machine {name}? Its host and disk will be lost.",
         facts=(("Member", decided.name), ("Then", then)),
         action="Delete",
     )
     return Step(
         key="machine old",
         title=f"Delete the machine {name}",
-        why=f"{decided.name} ran on it. Its host and disk go with it. {then}",
+        why=f"{decided.name} ran on it. Its host and disk are deleted with it. {then}",
         action=LocalWork(work, argv=oc.command("delete", path(name))),
         gate=gate,
         ask=unless(going, gate),
@@ -118,17 +123,15 @@ def _going(api: KubernetesApi, name: str, uid: str) -> CheckResult:
         return CheckResult(True, f"The machine {name} is gone.")
     meta = meta if isinstance(meta, dict) else {}
     if meta.get("uid") != uid:
-        return CheckResult(
-            True, f"The machine {name} that was meant is gone; there is a new one of its name."
-        )
+        return CheckResult(True, f"The old machine {name} is gone; a new one has its name.")
     if meta.get("deletionTimestamp"):
         return CheckResult(True, f"The machine {name} is being deleted.")
-    return CheckResult(False, f"The machine {name} is there.")
+    return CheckResult(False, f"The machine {name} still exists.")
 
 
 @precheck(Refusal.STATE_CHANGED)
 def _still_its_machine(world: StepContext, decided: ReplaceDecision) -> CheckResult:
-    """The host has not returned meanwhile, and the machine still belongs to the node."""
+    """Check that the host has not returned, and that the machine still belongs to the node."""
     name = decided.platform.machine
     api = world.objects()
     going = _going(api, name, decided.platform.machine_uid)
@@ -141,14 +144,14 @@ def _still_its_machine(world: StepContext, decided: ReplaceDecision) -> CheckRes
     if node and node != decided.target.name:
         return CheckResult(
             False,
-            f"The machine {name} is that of {node} now, not of {decided.name}. {advise_abandoning()}",
+            f"The machine {name} now belongs to {node}, not to {decided.name}. {advise_abandoning()}",
             code=Refusal.OTHER_HOST,
         )
     listing = world.view().members.value
     if listing and any(m.name == decided.target.name for m in listing.members):
         return CheckResult(
             False,
-            f"{decided.name} is a member again: its machine is not deleted. {advise_abandoning()}",
+            f"{decided.name} is a member again, so its machine will not be deleted. {advise_abandoning()}",
             code=Refusal.NOTHING_TO_DO,
         )
     return CheckResult(True, f"{name} is the machine of {decided.name}.")
@@ -163,7 +166,7 @@ def _show(decided: ReplaceDecision) -> Step:
     return Step(
         key="machine shown",
         title="Show the new machine",
-        why=f"It is {decided.platform.machine} under a new name.",
+        why=f"It is a copy of {decided.platform.machine} with a new name.",
         action=LocalWork(work),
         phase="Create the new machine",
         changes=(),
@@ -176,7 +179,7 @@ def _create(decided: ReplaceDecision) -> Step:
 
     def there(world: StepContext) -> CheckResult:
         if uid_of(world.objects(), path(name)):
-            return CheckResult(True, f"The machine {name} is there.")
+            return CheckResult(True, f"The machine {name} exists.")
         return CheckResult(False, f"There is no machine {name} yet.")
 
     def work(world: StepContext, report: Reporter) -> CheckResult:
@@ -193,19 +196,19 @@ def _create(decided: ReplaceDecision) -> Step:
     gate = Gate(
         GateKind.CONFIRM,
         prompt=f"Create the machine {name}?",
-        facts=(("Like", f"{decided.platform.machine}; d shows it in full"),),
+        facts=(("Copy of", f"{decided.platform.machine} (press d to see it in full)"),),
         action="Create",
     )
     return Step(
         key="machine new",
         title=f"Create the machine {name}",
-        why=f"It is {decided.platform.machine} under a new name.",
+        why=f"It is a copy of {decided.platform.machine} with a new name.",
         action=LocalWork(work, argv=oc.command("create", MACHINES, body)),
         phase="Create the new machine",
         gate=gate,
         ask=unless(there, gate),
         already_done=there,
-        cancel="A machine that was requested is created.",
+        cancel="A machine that has been requested is still created.",
         changes=(Change(f"the machine {name} is created", shlex.join(oc.command("delete", path(name)))),),
     )
 
@@ -213,10 +216,16 @@ def _create(decided: ReplaceDecision) -> Step:
 def _comes(decided: ReplaceDecision) -> Step:
     how = decided.platform.rebuild
     by_hand = how is MachineReplacement.BY_HAND
+    if by_hand:
+        title = "Rebuild the host"
+        explanation = _instructions(decided)
+    else:
+        title = "Wait for the new host"
+        explanation = "It boots and asks to join the cluster, which takes minutes."
     return Step(
         key="host",
-        title="Wait for the new host" if not by_hand else "Rebuild the host",
-        why=_instructions(decided) if by_hand else "It boots and asks to become a node. That takes minutes.",
+        title=title,
+        why=explanation,
         action=ManualTask() if by_hand else LocalWork(only_watched),
         verify=Goal(_asks_or_ready(decided), BUILD),
         changes=(),
@@ -234,7 +243,7 @@ def _joined(decided: ReplaceDecision) -> Step:
 
 
 def _awaited(key: str, title: str, why: str, verify: Check) -> Step:
-    """A step that changes nothing: it waits until ``verify`` holds."""
+    """Build a step that changes nothing and waits until ``verify`` passes."""
     return Step(
         key=key,
         title=title,
@@ -249,18 +258,18 @@ def _instructions(decided: ReplaceDecision) -> str:
     node = decided.target.name
     if not decided.platform.operator:
         return (
-            f"Install a new host in place of {node}, the way it was installed, under "
-            f"its name and its address, with nothing in {decided.layout.at(decided.layout.data)}."
+            f"Install a new host in place of {node}, the same way as the old one. Give it the same name "
+            f"and address, and leave {decided.layout.at(decided.layout.data)} empty."
         )
     return (
-        f"Boot a new host with the control plane's ignition, as {node} was built, on empty disks (BMC, PXE "
-        "or ISO). Power the old host off first: it must not start again with its old disk."
+        f"Boot a new host with empty disks and the control plane's Ignition config, the way {node} was built "
+        "(BMC, PXE or ISO). Power the old host off first: it must not start again with its old disk."
     )
 
 
 @deferred
 def _asks_or_ready(world: StepContext, decided: ReplaceDecision) -> CheckResult:
-    """A certificate request waits for approval, or the node is Ready."""
+    """Check that a certificate request is pending or that the node is Ready."""
     ready = node_state(decided, world.view())
     if ready.allowed or not decided.platform.operator:
         return ready
@@ -282,7 +291,7 @@ def _node_ready(world: StepContext, decided: ReplaceDecision) -> CheckResult:
 
 
 def node_state(decided: ReplaceDecision, view: ClusterView) -> CheckResult:
-    """Whether a Ready control plane node without a remaining member exists."""
+    """Check that there is a Ready control plane node that does not belong to a remaining member."""
     if not decided.platform.operator:
         host = next((h for h in view.hosts if h.name == decided.host), None)
         if host is not None and host.link.problem is None and host.link.at is not None:
@@ -305,8 +314,8 @@ def node_state(decided: ReplaceDecision, view: ClusterView) -> CheckResult:
     if decided.platform.rebuild is MachineReplacement.BY_HAND:
         return CheckResult(
             False,
-            "There is no new node yet. If the new host already ran when the old node was deleted, restart "
-            "its kubelet.",
+            "There is no new node yet. If the new host was already running when the old node was deleted, "
+            "restart its kubelet.",
         )
     return CheckResult(False, "There is no new node yet.")
 
@@ -315,6 +324,6 @@ def _advise_on_unready_node(decision: ReplaceDecision, name: str) -> str:
     if decision.platform.rebuild is not MachineReplacement.BY_HAND or name != decision.target.name:
         return ""
     return (
-        " A node that is older than its rebuilt host stays so. In that case delete it, then restart the "
-        f"host's kubelet: oc delete node {name}"
+        " A node object that is older than its rebuilt host never becomes Ready. In that case delete it, "
+        f"then restart the host's kubelet: oc delete node {name}"
     )

@@ -1,7 +1,7 @@
 """The Node of a host that is replaced: its deletion, and the static pods on its successor.
 
-While it exists, the operators' installers wait for it. A new host of its name cannot take it over either:
-OVN-Kubernetes refuses that host, and the operators install nothing there.
+While the old Node exists, the operators' installers wait for it. A new host with the same name cannot take it
+over either: OVN-Kubernetes rejects that host, and the operators install nothing there.
 """
 
 from __future__ import annotations
@@ -40,18 +40,18 @@ _OTHER_OPERATORS = tuple(name for name in OPERATORS if name != "etcd")
 
 
 def build_early_deletion(decision: ReplaceDecision) -> tuple[Step, ...]:
-    """The deletion in its documented place: after the member's removal, before secrets and rebuild."""
+    """Build the node's deletion at its documented position: after the removal, before secrets and rebuild."""
     if not decision.platform.node_uid:
         return ()
     why = (
         "Every rollout waits for it, and a new host cannot take it over. The operator may then restart the "
-        "other members in turn, which can interrupt the API for a short time."
+        "other members one by one, which can interrupt the API for a short time."
     )
     return (_build_deletion(decision, why, (removed(decision), _check_no_namesake(decision))),)
 
 
 def build_late_deletion(decision: ReplaceDecision) -> tuple[Step, ...]:
-    """The deletion after the new host has joined, where older records have it."""
+    """Build the node's deletion for older records, which have it after the new host has joined."""
     if decision.platform.node_uid is not None:
         return ()
     why = "If the new host has another name, every rollout waits for the old node."
@@ -94,8 +94,8 @@ def _check_old_node_gone(context: StepContext, decision: ReplaceDecision) -> Che
     if planned_uid and uid_of(api, f"{NODES}/{name}") != planned_uid:
         return CheckResult(True, f"The old node {name} is gone; a new one has its name.")
     if node.ready:
-        return pass_with(f"The node {name} is Ready: it stays.", _advise_on_ready_node(decision))
-    return CheckResult(False, f"The node {name} is still there, and not Ready.")
+        return pass_with(f"The node {name} is Ready, so it is kept.", _advise_on_ready_node(decision))
+    return CheckResult(False, f"The node {name} still exists and is not Ready.")
 
 
 def _advise_on_ready_node(decision: ReplaceDecision) -> str:
@@ -110,13 +110,17 @@ def _check_no_namesake(context: StepContext, decision: ReplaceDecision) -> Check
     members = member_list.members if member_list else ()
     if any(member.name == decision.target.name and member.id != decision.target.id for member in members):
         return CheckResult(
-            False, f"{decision.name} is a member again: its node is not deleted. {advise_abandoning()}"
+            False,
+            f"{decision.name} is a member again, so its node will not be deleted. {advise_abandoning()}",
         )
     return CheckResult(True, f"No new member is called {decision.name}.")
 
 
 def describe_dead_nodes(view: ClusterView, ignored: Collection[str] = ()) -> str:
-    """Control plane nodes that hold up every rollout, and what ends that; empty if there is none."""
+    """Describe the control plane nodes that hold up every rollout, and what to do about them.
+
+    Returns "" if there are none.
+    """
     nodes = view.api.value.nodes if view.api.value else ()
     names = [node.name for node in nodes if not node.ready and node.name not in ignored]
     if not names:
@@ -129,7 +133,7 @@ def describe_dead_nodes(view: ClusterView, ignored: Collection[str] = ()) -> str
 
 
 def build_static_pods_check(decisions: Sequence[ReplaceDecision]) -> tuple[Step, ...]:
-    """A wait for the rest of the control plane on the new hosts; none if every host stays."""
+    """Build the step that waits for the rest of the control plane on the new hosts, if there are any."""
     if not any(decision.gets_new_node for decision in decisions):
         return ()
     planned_names = {member.name for member in decisions[0].members}
@@ -137,7 +141,7 @@ def build_static_pods_check(decisions: Sequence[ReplaceDecision]) -> tuple[Step,
     step = Step(
         key="static pods",
         title="Wait for the other static pods",
-        why="Their operators install API server, controller manager and scheduler on a new host.",
+        why="Their operators install the API server, controller manager and scheduler on a new host.",
         phase=LAST,
         action=LocalWork(only_watched),
         verify=Goal(_check_static_pods(kept_names), STATIC_PODS_TIMEOUT_SECONDS),
@@ -159,7 +163,7 @@ def _check_static_pods(context: StepContext, kept_names: Collection[str]) -> Che
     for operator in operators:
         if not operator.available or operator.progressing or _is_degraded_on(operator, new_names):
             return CheckResult(False, f"Waiting for {operator.name}: {clean(operator.message, 200)}")
-    # A fault elsewhere may be older than the replacement, and would never end by waiting.
+    # A fault elsewhere may be older than the replacement, and waiting would never clear it.
     settled = [operator.name for operator in operators if not operator.degraded]
     doubtful = [name for name in _OTHER_OPERATORS if name not in settled]
     sentence = f"The operators of {listed(settled)} report no rollout and no fault." if settled else ""
@@ -169,6 +173,6 @@ def _check_static_pods(context: StepContext, kept_names: Collection[str]) -> Che
 
 
 def _is_degraded_on(operator: OperatorFacts, node_names: Sequence[str]) -> bool:
-    """A missing pod shows only in the text of the condition."""
+    """Return whether the operator is degraded on one of these nodes. Only its message names a missing pod."""
     patterns = (rf"{re.escape(name)}(?![\w-])" for name in node_names)
     return operator.degraded and any(re.search(pattern, operator.message) for pattern in patterns)

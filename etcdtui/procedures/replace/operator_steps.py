@@ -41,7 +41,7 @@ LAST = "Turn on quorum guard, verify health"
 
 @deferred
 def unless(world: StepContext, done: Check, gate: Gate) -> Gate:
-    """Ask only if an interrupted run has not done it already."""
+    """Return the gate, or an empty one if an interrupted run has already done the step."""
     try:
         return Gate() if done(world).allowed else gate
     except EtcdTuiError:
@@ -59,8 +59,8 @@ def guard_off(
     return Step(
         key=GUARD_OFF,
         title="Turn off the quorum guard",
-        why="With one healthy member less, the etcd operator refuses the rollout that is needed. A later "
-        "step turns it on again; if this run ends before, every start of etcdtui reminds you.",
+        why="With one healthy member fewer, the etcd operator refuses the necessary rollout. A later step "
+        "turns the quorum guard on again. If this run ends before then, etcdtui reminds you at every start.",
         action=LocalWork(_set_guard(off=True), argv=oc.command("patch", ETCD, body)),
         gate=gate,
         ask=unless(_guard_is(off=True), gate),
@@ -73,7 +73,11 @@ def guard_off(
 
 
 def guard_on(overrides: Any) -> Step:
-    """``overrides``: the expected others, for the command shown. Those that are there are not changed."""
+    """Build the step that turns the quorum guard on.
+
+    ``overrides`` are the other overrides that are expected, and affect only the command shown. The step keeps
+    whatever other overrides it finds.
+    """
     body = guard.on(overrides)
     return Step(
         key=GUARD_ON,
@@ -81,7 +85,7 @@ def guard_on(overrides: Any) -> Step:
         why="Without it a rollout can break quorum.",
         action=LocalWork(_set_guard(off=False), argv=oc.command("patch", ETCD, body)),
         already_done=_guard_is(off=False),
-        cancel="The quorum guard stays off; every start of etcdtui reminds you.",
+        cancel="The quorum guard stays off, and etcdtui reminds you at every start.",
         phase=LAST,
         skippable=False,
         estimate=5.0,
@@ -108,7 +112,7 @@ def _set_guard(world: StepContext, report: Reporter, *, off: bool) -> CheckResul
         if _guard_verdict(etcd, off=off).allowed:
             return
         report.before_change()
-        # Overrides that are left empty would block updates of OpenShift.
+        # An empty overrides object that is left behind would block OpenShift updates.
         api.patch(ETCD, guard.off() if off else guard.on(guard.overrides(etcd)))
 
     patiently(report, turn)
@@ -136,7 +140,7 @@ def secrets(decided: ReplaceDecision) -> Step:
 
 
 def secrets_left(world: StepContext, secrets: Mapping[str, str]) -> list[str]:
-    """The names of those that still exist; ``secrets`` maps names to UIDs."""
+    """Return the names of the secrets that still exist. ``secrets`` maps names to UIDs."""
     api = world.objects()
     return [name for name, uid in secrets.items() if uid_of(api, operators.secret_path(name)) == uid]
 
@@ -159,7 +163,7 @@ def delete_secrets(world: StepContext, report: Reporter, secrets: Mapping[str, s
 
 
 def uid_of(api: KubernetesApi, path: str) -> str:
-    """The object's UID; empty if it does not exist."""
+    """Return the object's UID, or "" if it does not exist."""
     try:
         meta = api.get(path).get("metadata")
     except NotFound:
@@ -168,7 +172,7 @@ def uid_of(api: KubernetesApi, path: str) -> str:
 
 
 def delete_exactly(api: KubernetesApi, path: str, uid: str, report: Reporter) -> None:
-    """Delete the object with this UID: a new one of the same name is kept."""
+    """Delete the object only if it has this UID, so that a new one with the same name is kept."""
 
     def once() -> None:
         if uid_of(api, path) != uid:
@@ -206,7 +210,7 @@ def redeploy(decided: ReplaceDecision) -> Step:
         return patiently(report, lambda: asked(world))
 
     def check_not_needed(context: StepContext) -> CheckResult:
-        """The removal makes a revision by itself. Forcing another restarts every member once more."""
+        """Check whether the removal already caused a revision. Forcing another restarts every member."""
         rollout = operators.parse_rollout(context.objects().get(ETCD))
         if any(node.name == decided.target.name and node.current != rollout.latest for node in rollout.nodes):
             return CheckResult(True, f"the operator is already installing etcd on {decided.name}.")
@@ -215,12 +219,12 @@ def redeploy(decided: ReplaceDecision) -> Step:
             member.name == target.name and member.id != target.id for member in listing.members
         ):
             return CheckResult(True, f"{decided.name} is a member again.")
-        return CheckResult(False, f"The operator is installing nothing on {decided.name}.")
+        return CheckResult(False, f"The operator is not installing etcd on {decided.name}.")
 
     return Step(
         key="redeploy",
         title="Force an etcd redeployment",
-        why=f"It makes the operator start etcd on {decided.name} again, one host after another.",
+        why=f"The operator then rolls out etcd to one host after another, which starts it on {decided.name}.",
         action=LocalWork(work, argv=oc.command("patch", ETCD, body)),
         gate=gate,
         ask=unless(asked, gate),

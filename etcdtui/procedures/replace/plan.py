@@ -1,4 +1,4 @@
-"""Plan of a replacement: one member after another, never beyond the quorum.
+"""Plans a replacement: one member after another, without ever putting quorum at risk.
 
 The steps depend on the case (machine gone, node not ready, etcd keeps crashing) and on what the platform does
 by itself (operator, Machine API, machine set).
@@ -61,7 +61,7 @@ from etcdtui.refusals import Refusal
 from etcdtui.text import clean, listed
 
 KIND = "replace"
-LEARNERS = (3, 4, 0)  # first etcd version that supports them
+LEARNERS = (3, 4, 0)  # the first etcd version with learners
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,10 +75,10 @@ class ReplaceRequest:
     def plan(self, context: PlanContext) -> Procedure:
         for run in context.runs():
             if run.kind == KIND and (run.alive or run.resumable or run.retriable):
-                how = "is under way" if run.alive else "was begun and is not finished"
+                how = "is still running" if run.alive else "was started but not finished"
                 raise NotAllowed(
-                    f"One at a time: “{clean(run.title)}” {how}. Two procedures at once can break quorum.",
-                    ":resume continues that one, or abandons it with a reason.",
+                    f"“{clean(run.title)}” {how}. Two replacements at once can break quorum.",
+                    "Use :resume to continue that run, or to abandon it with a reason.",
                     code=Refusal.BUSY,
                 )
         view, now, name = context.view, context.now, context.new_id(KIND)
@@ -95,8 +95,11 @@ def plan(
     now: float,
     marked: Collection[int] = (),
 ) -> Procedure:
-    """Plan the replacement of one member, with the other ``marked`` ones in order. Queries the API, which may
-    take some seconds. Raises NotAllowed if the member may not be removed, or is alive."""
+    """Plan the replacement of one member, together with the other ``marked`` ones in order.
+
+    Queries the API, which may take a few seconds. Raises NotAllowed if the member may not be removed, or is
+    alive.
+    """
     row, judged = _chosen(view, member_id, marked, world, now)
     first = _decide(view, row, judged, (), world, now)
     all_of_them, others = _together(view, first, marked, world, now)
@@ -120,17 +123,17 @@ def plan(
 
 
 def _warning(names: Sequence[str], judgements: Sequence[Judgement]) -> str:
-    """What speaks against it, of one member in full."""
+    """Return the first member's warning in full, and only the names of further members that have one."""
     against = [(name, one.warning) for name, one in zip(names, judgements, strict=True) if one.warning]
     if not against:
         return ""
     (_, first), *rest = against
-    also = f" Also diagnose {listed([name for name, _ in rest])} first (enter on its row)." if rest else ""
+    also = f" Also diagnose {listed([name for name, _ in rest])} first (Enter on its row)." if rest else ""
     return f"{first}{also}"
 
 
 def _describe_other_dead_nodes(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> str:
-    """Nodes that this plan leaves in place, although the operator would wait for them."""
+    """Describe the NotReady nodes that this plan leaves in place and the operator would wait for."""
     facts, first = view.api.current(view.now, FRESH_API), decisions[0]
     if facts is None or first.only_removed or not first.platform.operator:
         return ""
@@ -140,11 +143,11 @@ def _describe_other_dead_nodes(view: ClusterView, decisions: Sequence[ReplaceDec
 def _chosen(
     view: ClusterView, member_id: int, marked: Collection[int], world: ClusterAccess, now: float
 ) -> tuple[MemberHealth, Judgement]:
-    """The state of a member that is down and may be removed. Raises NotAllowed."""
+    """Return the health and the judgement of a member that is down and may be removed. Raises NotAllowed."""
     row = judge(view).member(member_id)
     if row is None:
         raise NotAllowed(
-            f"{view.name} has no member {member_id:x}, as far as is known.",
+            f"{view.name} has no known member {member_id:x}.",
             "Wait until its members are shown, then choose one of them.",
             code=Refusal.BAD_REQUEST,
         )
@@ -160,8 +163,11 @@ def _chosen(
 def _together(
     view: ClusterView, first: ReplaceDecision, marked: Collection[int], world: ClusterAccess, now: float
 ) -> tuple[tuple[ReplaceDecision, ...], list[Judgement]]:
-    """If no member can be added while another failed one is in the list, that one is removed too, before the
-    first returns: it must be marked. Returns the judgements of those others as well. Raises NotAllowed."""
+    """Return the decisions for all members that must be replaced together, and the judgements of the others.
+
+    If no member can be added while another failed one is in the list, that one is also removed before the
+    first returns. It must be marked for that. Raises NotAllowed.
+    """
     if not first.ailing or first.only_removed:
         return (first,), []
     who = refuses_additions(view, operator=first.platform.operator)
@@ -171,9 +177,9 @@ def _together(
     names = listed([row.member.label for row in rows.values() if row])
     if not set(first.ailing) <= set(marked):
         raise NotAllowed(
-            f"{names} is unhealthy too, and {who} adds no member while one is: "
-            f"{first.name} would be removed, and could not be replaced.",
-            f"Bring {names} back first, or mark it, too (x on its row).",
+            f"{names} is unhealthy too, and {who} adds no member while another is unhealthy. "
+            f"{first.name} would be removed but could not be replaced.",
+            f"Bring {names} back first, or mark it as well (press x on its row).",
             code=Refusal.QUORUM_AT_RISK,
         )
     order = [one for one in marked if one in rows]
@@ -196,7 +202,7 @@ def _together(
                 together=together,
             )
         )
-    # The remaining failed ones are expected not to answer until the last of them is removed.
+    # The other failed members are not expected to answer until the last of them is removed.
     return tuple(replace(d, ailing=ids[number + 1 :]) for number, d in enumerate(made)), judgements
 
 
@@ -214,14 +220,23 @@ def _decide(
     urls = [r.member.client_urls[0] for r in others if r.votes and r.member.client_urls]
     host, access = _etcdctl(view, world, target)
     if judged.only_removed:
-        case = Case.FORMER if target.started else Case.UNSTARTED
-        case = Case.SURPLUS if surplus(view, target) else case
+        if surplus(view, target):
+            case = Case.SURPLUS
+        elif target.started:
+            case = Case.FORMER
+        else:
+            case = Case.UNSTARTED
         facts = view.api.value
         platform = Platform(operator=facts is not None and facts.etcd_operator)
     else:
         case = case_of(view, target)
         platform = look(_objects(world), view, target, case, taken)
-    own = row.host.name if row.host else "" if judged.only_removed else target.name
+    if row.host:
+        own = row.host.name
+    elif judged.only_removed:
+        own = ""
+    else:
+        own = target.name
     add = Command("", ())
     learner = all((parse(r.status.version) or LEARNERS) >= LEARNERS for r in others if r.status)
     if not platform.operator and not judged.only_removed:
@@ -246,7 +261,7 @@ def _decide(
 
 
 def _etcdctl(view: ClusterView, world: ClusterAccess, target: Member) -> tuple[str, ClientAccess]:
-    """A host for etcdctl other than the member's own. Raises NotAllowed."""
+    """Choose a host for etcdctl other than the member's own. Raises NotAllowed."""
     own = view.host_of(target)
     try:
         return world.etcdctl(own.name if own else "")
@@ -257,20 +272,19 @@ def _etcdctl(view: ClusterView, world: ClusterAccess, target: Member) -> tuple[s
 
 
 def _objects(world: ClusterAccess) -> KubernetesApi | None:
+    """Return the Kubernetes API, or None if none is configured. Raises NotAllowed if it cannot be reached."""
     try:
         return world.objects()
     except ConfigError:
         return None
     except EtcdTuiError as exc:
-        raise NotAllowed(
-            f"The API must be asked for the plan: {exc.message}", exc.hint, code=Refusal.NO_API
-        ) from exc
+        raise NotAllowed(f"Planning requires the API: {exc.message}", exc.hint, code=Refusal.NO_API) from exc
 
 
 def _backup(
     view: ClusterView, world: ClusterAccess, procedure_id: str, now: float
 ) -> tuple[BackupDecision | None, tuple[str, ...]]:
-    """A backup within this procedure, or the reason why none is possible."""
+    """Return the decision for a backup within this procedure, or None and the reason why none is possible."""
     try:
         made = backup.plan(view, world.layout_of, world.backup_locations, procedure_id=procedure_id, now=now)
     except NotAllowed as exc:
@@ -282,32 +296,26 @@ def build(procedure_id: str, cluster: str, decided: Replacement, reasons: tuple[
     all_of_them = decided.members
     first, last = all_of_them[0], all_of_them[-1]
     guard = first.platform.operator and first.platform.guard
-    steps = (
-        _state(first),
-        *backup_steps.steps(procedure_id, cluster, decided.backup),
-        *_named(
-            0,
-            first,
-            _out(first, (operator_steps.guard_off(checks.others_well(first)),) if guard else ()),
-            OUT,
-        ),
-        *(step for n, d in enumerate(all_of_them[1:], 1) for step in _named(n, d, _out(d), OUT)),
-        # All of them before any new member: its rollout would wait for the next one's dead node.
-        *(
-            step
-            for n, d in enumerate(all_of_them)
-            for step in _named(n, d, node_steps.build_early_deletion(d), NODES_OUT)
-        ),
-        *(step for n, d in enumerate(all_of_them) for step in _named(n, d, _in(d), IN)),
-        *((operator_steps.guard_on(first.platform.overrides),) if guard else ()),
-        *rejoin_steps.health_steps(last, {name for d in all_of_them for name in d.platform.secrets}),
-        *node_steps.build_static_pods_check(all_of_them),
-        report_step(all_of_them),
-    )
+    steps = [_state(first), *backup_steps.steps(procedure_id, cluster, decided.backup)]
+    guard_steps = (operator_steps.guard_off(checks.others_well(first)),) if guard else ()
+    steps += _named(0, first, _out(first, guard_steps), OUT)
+    for index, d in enumerate(all_of_them[1:], 1):
+        steps += _named(index, d, _out(d), OUT)
+    # Delete all old nodes before adding any member, whose rollout would otherwise wait for the next old node.
+    for index, d in enumerate(all_of_them):
+        steps += _named(index, d, node_steps.build_early_deletion(d), NODES_OUT)
+    for index, d in enumerate(all_of_them):
+        steps += _named(index, d, _in(d), IN)
+    if guard:
+        steps.append(operator_steps.guard_on(first.platform.overrides))
+    deleted_secrets = {name for d in all_of_them for name in d.platform.secrets}
+    steps += rejoin_steps.health_steps(last, deleted_secrets)
+    steps += node_steps.build_static_pods_check(all_of_them)
+    steps.append(report_step(all_of_them))
     verb = "Remove" if first.only_removed else "Replace"
     title = f"{verb} {listed([d.name for d in all_of_them])} in {cluster}"
     return Procedure(
-        *(KIND, procedure_id, cluster, title, decided, steps, reasons),
+        *(KIND, procedure_id, cluster, title, decided, tuple(steps), reasons),
         action=verb,
         noun="removal" if first.only_removed else "replacement",
     )
@@ -340,7 +348,7 @@ def _named(number: int, decided: ReplaceDecision, steps: Iterable[Step], phase: 
 
 
 def _out(decided: ReplaceDecision, guard: tuple[Step, ...] = ()) -> tuple[Step, ...]:
-    """Steps that remove the member."""
+    """Build the steps that remove the member."""
     if decided.only_removed:
         return _right_one(decided), _remove(decided)
     return (
@@ -352,17 +360,22 @@ def _out(decided: ReplaceDecision, guard: tuple[Step, ...] = ()) -> tuple[Step, 
 
 
 def _in(decided: ReplaceDecision) -> tuple[Step, ...]:
-    """Steps that add a new member in its place and wait until it votes."""
+    """Build the steps that add a new member in its place and wait until it votes."""
     if decided.only_removed:
         return ()
     platform = decided.platform
-    return (
-        *((operator_steps.secrets(decided),) if platform.secrets else ()),
-        *machine_steps.steps(decided),
-        *((operator_steps.redeploy(decided),) if _redeploys(platform) else ()),
-        *((rejoin_steps.scale_up(decided),) if platform.operator else rejoin_steps.by_hand(decided)),
-        *machine_steps.late_requests(decided),
-    )
+    steps: list[Step] = []
+    if platform.secrets:
+        steps.append(operator_steps.secrets(decided))
+    steps += machine_steps.steps(decided)
+    if _redeploys(platform):
+        steps.append(operator_steps.redeploy(decided))
+    if platform.operator:
+        steps.append(rejoin_steps.scale_up(decided))
+    else:
+        steps += rejoin_steps.by_hand(decided)
+    steps += machine_steps.late_requests(decided)
+    return tuple(steps)
 
 
 def _redeploys(platform: Platform) -> bool:
@@ -398,7 +411,7 @@ def _remove(decided: ReplaceDecision) -> Step:
     return Step(
         key="remove",
         title=f"Remove {decided.name} from the member list",
-        why="While listed, it counts for the quorum, and no member can be added safely.",
+        why="While it is listed, it counts toward quorum, and no member can be added safely.",
         action=HostCommand(decided.remove.argv, explain=checks.explain_removal(decided)),
         host=decided.remove.host,
         gate=Gate(GateKind.PHRASE, decided.phrase, f"Remove {decided.name} from the cluster?"),

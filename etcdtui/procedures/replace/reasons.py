@@ -33,7 +33,7 @@ _HOSTS = {
 
 def summary(view: ClusterView, all_of_them: Sequence[ReplaceDecision], offered: bool) -> Labelled:
     first = all_of_them[0]
-    new_backup = "taken first" if offered else "not possible from here: d on step 2"
+    new_backup = "taken first" if offered else "not possible from here (press d on step 2)"
     return (
         *(("Member", f"{decided.name}: {_CAUSES[decided.case]}") for decided in all_of_them),
         ("Quorum", checks.quorum_after(view, first.target.id)),
@@ -65,23 +65,23 @@ def why_together(all_of_them: Sequence[ReplaceDecision]) -> tuple[str, ...]:
         return ()
     names = listed([decided.name for decided in all_of_them])
     return (
-        f"{names} leave the member list one after the other: no member can be added while one is unhealthy. "
-        "Then they return one after the other.",
+        f"{names} are removed one after the other, because no member can be added while one is unhealthy. "
+        "Then they are added back one after the other.",
     )
 
 
 def _how(decided: ReplaceDecision) -> str:
     if decided.only_removed:
-        return "Nothing is built in its place: it is only taken out of the member list."
+        return "It is only removed from the member list, and nothing replaces it."
     platform = decided.platform
     machine = {
-        MachineReplacement.STAYS: "Its host stays: etcd there is stopped for good, its data kept under a "
-        "dated name.",
-        MachineReplacement.MACHINE: f"Its machine {platform.machine} is deleted; a new one is made by the "
-        "Machine API.",
-        MachineReplacement.MACHINE_SET: f"Its machine {platform.machine} is deleted; the machine set "
-        "makes a new one.",
-        MachineReplacement.BY_HAND: "You rebuild its host; etcdtui watches.",
+        MachineReplacement.STAYS: "Its host stays. The old etcd there is stopped, and its data is kept under "
+        "a dated name.",
+        MachineReplacement.MACHINE: f"Its machine {platform.machine} is deleted, and the Machine API "
+        "creates a new one.",
+        MachineReplacement.MACHINE_SET: f"Its machine {platform.machine} is deleted, and the machine set "
+        "creates a new one.",
+        MachineReplacement.BY_HAND: "You rebuild its host while etcdtui waits for it.",
     }[platform.rebuild]
     adds = "The etcd operator adds the new member." if platform.operator else "etcdtui adds the new member."
     version = f" OpenShift {platform.version}." if platform.version else ""

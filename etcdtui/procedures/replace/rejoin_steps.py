@@ -43,19 +43,21 @@ PAUSE = 1.0  # seconds between two attempts
 
 
 def newcomers(decided: ReplaceDecision, view: ClusterView) -> list[MemberHealth]:
-    """Members added since the plan, without those that already replaced earlier ones."""
+    """Return the members added since the plan was made, except those that replaced earlier members of this
+    run.
+    """
     known = {m.id for m in (*decided.members, *decided.together)}
     rows = [row for row in judge(view).members if row.member.listed and row.member.id not in known]
     return sorted(rows, key=lambda row: not row.votes or row.member.learner)[len(decided.before) :]
 
 
 def scale_up(decided: ReplaceDecision) -> Step:
-    """Wait for an operator to add the member."""
+    """Build the step that waits for the operator to add the member."""
     return Step(
         key="scale",
         title=MEMBER,
         phase=MEMBER,
-        why="The etcd operator adds it, and rolls out to every host. Change nothing meanwhile.",
+        why="The etcd operator adds it and rolls out to every host. Do not change anything in the meantime.",
         action=LocalWork(checks.only_watched),
         verify=Goal(OperatorWait(members=new_voter(decided)), SCALE_UP),
         changes=(),
@@ -64,14 +66,17 @@ def scale_up(decided: ReplaceDecision) -> Step:
 
 
 def by_hand(decided: ReplaceDecision) -> tuple[Step, ...]:
-    """Without an operator: add the member, let the user start it, wait until it has caught up, promote it."""
+    """Build the steps for a cluster without an operator.
+
+    They add the member, let the user start it, wait until it has caught up, and promote it.
+    """
     kind = " and starts as a learner, without a vote" if decided.learner else ""
     there = _in_list(decided)
     steps = [
         Step(
             key="add",
             title=f"Add {decided.name} as a member",
-            why=f"It gets a new ID{kind}. It may start only after that.",
+            why=f"It gets a new ID{kind}. Do not start it before it has been added.",
             action=HostCommand(decided.add.argv, explain=_explain_add(decided)),
             host=decided.add.host,
             gate=Gate(
@@ -92,14 +97,14 @@ def by_hand(decided: ReplaceDecision) -> tuple[Step, ...]:
         Step(
             key="start",
             title=f"Start etcd on {decided.name}",
-            why=f"With an empty {decided.layout.at(decided.layout.data)}, and "
+            why=f"Start it with an empty {decided.layout.at(decided.layout.data)} and with "
             f"ETCD_INITIAL_CLUSTER={decided.initial_cluster} ETCD_INITIAL_CLUSTER_STATE=existing "
-            f"ETCD_NAME={decided.target.name} (or the flags --initial-cluster, --initial-cluster-state, "
-            f"--name of its static pod).{_manifest_back(decided)}",
+            f"ETCD_NAME={decided.target.name} (or the flags --initial-cluster, --initial-cluster-state and "
+            f"--name in its static pod).{_manifest_back(decided)}",
             action=ManualTask(),
             host=decided.host,
             verify=Goal(_joined(decided), 300.0),
-            cancel=f"{decided.name} is a member that does not run: start or remove it soon.",
+            cancel=f"{decided.name} is a member but is not running. Start it or remove it soon.",
         ),
     ]
     if decided.learner:
@@ -123,11 +128,14 @@ def by_hand(decided: ReplaceDecision) -> tuple[Step, ...]:
 def _manifest_back(decided: ReplaceDecision) -> str:
     if decided.case is not Case.CRASHING:
         return ""
-    return f" Its manifest is kept as {decided.manifest_aside}: put it back as {decided.manifest} with these."
+    return (
+        f" Its manifest was kept as {decided.manifest_aside}. "
+        f"Add these settings and move it back to {decided.manifest}."
+    )
 
 
 def health_steps(decided: ReplaceDecision, deleted_secrets: Collection[str] = ()) -> tuple[Step, ...]:
-    """Final health checks. The operator cannot finish a rollout while another member has failed."""
+    """Build the final health checks. The operator cannot finish a rollout while another member is down."""
     whole = Goal(_whole(decided), WHOLE)
     if decided.platform.operator and not decided.ailing:
         settled = partial(check_settled, deleted_secrets=deleted_secrets)
@@ -136,7 +144,7 @@ def health_steps(decided: ReplaceDecision, deleted_secrets: Collection[str] = ()
         Step(
             key="whole",
             title="Verify cluster health",
-            why=f"All members healthy, no rollout to come, no alarm, failure tolerance {decided.tolerance}.",
+            why=f"All members healthy, no rollout pending, no alarm, failure tolerance {decided.tolerance}.",
             phase=LAST,
             action=LocalWork(checks.only_watched),
             verify=whole,
@@ -155,7 +163,10 @@ def health_steps(decided: ReplaceDecision, deleted_secrets: Collection[str] = ()
 
 @deferred
 def new_voter(world: StepContext, decided: ReplaceDecision) -> CheckResult:
-    """A new voter exists, is healthy and has caught up; until then the sentence shows its progress."""
+    """Check that a new voter exists, is healthy and has caught up.
+
+    Until then, the reason shows its progress.
+    """
     view = world.view()
     rows = newcomers(decided, view)
     if not rows:
@@ -163,22 +174,23 @@ def new_voter(world: StepContext, decided: ReplaceDecision) -> CheckResult:
         return CheckResult(False, " ".join(("No new member yet.", *(words for words in obstacles if words))))
     if len(rows) > 1 + len(decided.after):
         names = listed([f"{r.member.label} ({r.member.hex_id})" for r in rows])
-        return CheckResult(False, f"{names} are new: one was expected. Find out who adds members.")
+        return CheckResult(False, f"{names} are new, but only one was expected. Find out who added them.")
     row = rows[0]
     name = f"{row.member.label} ({row.member.hex_id})"
     if not row.member.started:
-        return CheckResult(False, f"{name} is added and has not started. {_around(decided, view)}".strip())
+        message = f"{name} was added but has not started. {_around(decided, view)}"
+        return CheckResult(False, message.strip())
     if row.member.learner or row.state is MemberState.LEARNER:
         return CheckResult(False, f"{name} is a learner{_behind(row)}. {_around(decided, view)}".strip())
     if not row.votes:
         return CheckResult(False, f"{name} {in_words(row.state)}. {_around(decided, view)}".strip())
     if row.lag is None or row.lag > LAGGING:
-        return CheckResult(False, f"{name} votes{_behind(row)}.")
-    return CheckResult(True, f"{name} votes, {counted(row.lag, 'entry', 'entries')} behind the leader.")
+        return CheckResult(False, f"{name} is voting{_behind(row)}.")
+    return CheckResult(True, f"{name} is voting, {counted(row.lag, 'entry', 'entries')} behind the leader.")
 
 
 def _hinders(decided: ReplaceDecision, view: ClusterView) -> str:
-    """Unhealthy members, because of which the operator adds no new one."""
+    """Describe the unhealthy members that keep the operator from adding a new one."""
     rows = [row for row in judge(view).members if not row.member.learner and not row.votes]
     names = [f"{row.member.label} {in_words(row.state)}" for row in rows if row.member.listed]
     if not names or not decided.platform.operator:
@@ -187,11 +199,12 @@ def _hinders(decided: ReplaceDecision, view: ClusterView) -> str:
 
 
 def _old_disk(decided: ReplaceDecision) -> str:
-    """Advice for a rebuilt host whose old data may prevent the operator from adding it."""
+    """Return advice for a rebuilt host whose old data may prevent the operator from adding it."""
     if not decided.platform.operator or decided.platform.rebuild is not MachineReplacement.BY_HAND:
         return ""
     return (
-        f"If {decided.name} came back with its old disk, its old data keeps it out: on that host, "
+        f"If {decided.name} came back with its old disk, the old data keeps it from joining. "
+        "On that host, run: "
         f"sudo mv -T {decided.data} {decided.data_aside}"
     )
 
@@ -201,7 +214,7 @@ def _behind(row: MemberHealth) -> str:
 
 
 def _around(decided: ReplaceDecision, view: ClusterView) -> str:
-    """The new member's progress in the API: node, pod, rollout."""
+    """Describe the new member's progress according to the API: its pod and the rollout."""
     facts = view.api.current(view.now, FRESH_API)
     if facts is None:
         silent = decided.platform.operator and view.api_configured
@@ -235,9 +248,13 @@ def _in_list(world: StepContext, decided: ReplaceDecision) -> CheckResult:
 def _explain_add(decided: ReplaceDecision) -> Callable[[int, str], str]:
     def words(status: int, said: str) -> str:
         if "unhealthy cluster" in said:
-            return "etcd refuses a new member: one is connected for less than 5 s. Nothing was changed."
+            return (
+                "etcd refused the new member: another has been connected for less than 5 s. "
+                "Nothing was changed."
+            )
         if "Peer URLs already exists" in said:
-            return f"{listed(decided.target.peer_urls)} is in the list already. Try again: it looks first."
+            urls = listed(decided.target.peer_urls)
+            return f"{urls} is already in the member list. Try again; the retry checks the list first."
         problem = causes.explain(said)
         return f"{decided.name} was not added: {problem.message}." if problem else ""
 
@@ -246,7 +263,7 @@ def _explain_add(decided: ReplaceDecision) -> Callable[[int, str], str]:
 
 @deferred
 def _joined(world: StepContext, decided: ReplaceDecision) -> CheckResult:
-    """The new member has started and caught up; whether it votes is checked later."""
+    """Check that the new member has started and caught up. Whether it votes is checked later."""
     verdict = new_voter(decided)(world)
     rows = newcomers(decided, world.view())
     if rows and rows[0].member.started and rows[0].current:
@@ -263,18 +280,18 @@ def _promote(world: StepContext, report: Reporter, decided: ReplaceDecision) -> 
             return CheckResult(False, f"{decided.name} is not in the member list any more.")
         member = rows[0].member
         if not member.learner:
-            return CheckResult(True, f"{member.label} votes.")
+            return CheckResult(True, f"{member.label} is voting.")
         try:
             host, access = world.etcdctl(decided.host)
             argv = member_promote(access, member.id)
             done = world.runner(host).run(argv, timeout=checks.ASK)
         except Unreachable as exc:
-            last = _once(report, last, f"{exc.message} Waiting for a host to ask from.")
+            last = _once(report, last, f"{exc.message} Waiting for a host that can run etcdctl.")
             continue
         if done.ok:
-            return CheckResult(True, f"{member.label} ({member.hex_id}) was promoted, asked from {host}.")
+            return CheckResult(True, f"{member.label} ({member.hex_id}) was promoted via {host}.")
         problem = causes.explain(done.err())
-        why = clean(causes.last_words(done.err())) or (problem.message if problem else "no word")
+        why = clean(causes.last_words(done.err())) or (problem.message if problem else "no output")
         if "in sync" not in why and problem is None:
             return CheckResult(False, f"{member.label} was not promoted: {why}.")
         last = _once(report, last, f"Not yet: {why}{_behind(rows[0])}.")
@@ -296,7 +313,7 @@ def _whole(world: StepContext, decided: ReplaceDecision) -> CheckResult:
     lacking = [f"{r.member.label} {in_words(r.state)}" for r in looked if not r.well]
     if lacking:
         return CheckResult(False, f"Not yet: {listed(lacking)}.")
-    # The operator may add a member again that was only removed.
+    # After a removal without a replacement, the operator may add a member again.
     surplus = len(voters) > decided.voters and not decided.only_removed
     if len(voters) < decided.voters or surplus:
         return CheckResult(False, f"{counted(len(voters), 'voting member')}, {decided.voters} are needed.")
@@ -312,13 +329,16 @@ def _whole(world: StepContext, decided: ReplaceDecision) -> CheckResult:
         return CheckResult(False, unready)
     can = f"tolerates {counted(health.quorum.tolerance, 'failure')}"
     if decided.ailing:
-        before = f"{counted(len(decided.ailing), 'other member')} failed before"
+        before = f"{counted(len(decided.ailing), 'other member')} had already failed"
         return CheckResult(True, f"The new member is healthy, no alarm, {can}; {before}.")
     return CheckResult(True, f"{len(voters)}/{len(voters)} members healthy, no alarm, {can}.")
 
 
 def _unready(decided: ReplaceDecision, view: ClusterView, names: list[str]) -> str:
-    """What is not ready according to the API; empty if all is, or without an operator."""
+    """Describe the etcd pods that the API reports as not ready.
+
+    Returns "" if all are ready, or if there is no operator.
+    """
     if not decided.platform.operator:
         return ""
     facts = view.api.current(view.now, FRESH_API)

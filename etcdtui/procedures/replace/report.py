@@ -20,7 +20,7 @@ LOOK = 20.0  # seconds for querying the final state from every source
 
 
 def report_step(all_of_them: Sequence[ReplaceDecision]) -> Step:
-    """The last step: old and new members, kept files, and what to do next."""
+    """Build the last step, which reports the old and new members, the kept files, and what to do next."""
 
     def work(world: StepContext, report: Reporter) -> CheckResult:
         world.look_again(LOOK)  # after a resume the view may still be empty
@@ -29,16 +29,16 @@ def report_step(all_of_them: Sequence[ReplaceDecision]) -> Step:
         old = [f"{decided.name} ({decided.target.hex_id})" for decided in all_of_them]
         if all_of_them[0].only_removed:
             return CheckResult(
-                True, f"{old[0]} is removed. {_standing(world)}", report_open_items(world.view())
+                True, f"{old[0]} was removed. {_standing(world)}", report_open_items(world.view())
             )
         new = [row.member for row in newcomers(all_of_them[0], world.view())]
         came = [f"{member.label} ({member.hex_id})" for member in new]
-        verb = "is" if len(old) == 1 else "are"
+        verb = "was" if len(old) == 1 else "were"
         return CheckResult(
             True,
-            f"{listed(old)} {verb} replaced by {listed(came) or 'nobody yet'}. {_standing(world)}",
+            f"{listed(old)} {verb} replaced by {listed(came) or 'no member yet'}. {_standing(world)}",
             report_open_items(
-                world.view(), f"Take a backup: {WriteKey.BACKUP}. Older ones have the old member list."
+                world.view(), f"Older backups have the old member list. Take a new one: {WriteKey.BACKUP}"
             ),
         )
 
@@ -61,13 +61,13 @@ def _lines(all_of_them: Sequence[ReplaceDecision], world: StepContext) -> Iterat
         yield f"- removed: {decided.name}, ID {target.hex_id}, {listed(target.peer_urls)}"
         if decided.case is Case.CRASHING:
             yield f"- kept on {decided.host}: {decided.manifest_aside}"
-            yield f"- kept on {decided.host}: {decided.data_aside}; remove it after some healthy days"
+            yield f"- kept on {decided.host}: {decided.data_aside}; delete it after a few healthy days"
             if not decided.beside:
                 yield f"- {stays_within(decided.host, decided.layout)}"
         if decided.platform.machine:
             yield f"- machine deleted: {decided.platform.machine}"
         if decided.platform.successor:
-            yield f"- machine made: {decided.platform.successor['metadata']['name']}"
+            yield f"- machine created: {decided.platform.successor['metadata']['name']}"
     for row in newcomers(all_of_them[0], world.view()):
         yield f"- new: {row.member.label}, ID {row.member.hex_id}, {listed(row.member.peer_urls)}"
     yield f"- {_standing(world)}"

@@ -1,4 +1,4 @@
-"""Steps that stop the failed etcd on a reachable host and move its manifest and data away, both kept."""
+"""Steps that stop the failed etcd on a reachable host, and move its manifest and data away. Both are kept."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ _STATE = script("replace/etcd_state")
 
 
 def find_alias(view: ClusterView, host: str, node: str) -> str:
-    """What ``host`` calls itself, if the API says that it is ``node``: not every cluster names nodes so."""
+    """Return the host name that ``host`` reports, if the API says that it is ``node``.
+
+    Not every cluster names its nodes after their host names.
+    """
     facts = next((h.facts.value for h in view.hosts if h.name == host and same_machine(h.node, node)), None)
     return facts.hostname if facts else ""
 
@@ -35,7 +38,10 @@ def _right_host(world: StepContext, decided: ReplaceDecision) -> CheckResult:
 
 
 def stop_steps(decided: ReplaceDecision) -> tuple[Step, ...]:
-    """Manifest first, so that the kubelet stops etcd; then the data, once nothing writes to it."""
+    """Build the steps that move away first the manifest, so that the kubelet stops etcd, and then the data.
+
+    The data is moved only once nothing writes to it.
+    """
     host, sudo = decided.host, decided.layout.sudo
     within = "" if decided.beside else f" {stays_within(host, decided.layout)}"
     right_host = _right_host(decided)
@@ -44,7 +50,7 @@ def stop_steps(decided: ReplaceDecision) -> tuple[Step, ...]:
         Step(
             key="stop",
             title=f"Stop etcd on {host}",
-            why="The kubelet would start it again: its manifest is moved away, and kept.",
+            why="Its manifest is moved away and kept, so that the kubelet does not start it again.",
             phase="Stop etcd, keep its data",
             changes=(
                 Change(
@@ -70,7 +76,7 @@ def stop_steps(decided: ReplaceDecision) -> tuple[Step, ...]:
         Step(
             key="aside",
             title="Move its old data away",
-            why=f"A new member must start with an empty folder. The old data is kept.{within}",
+            why=f"A new member must start with an empty directory. The old data is kept.{within}",
             phase="Stop etcd, keep its data",
             changes=(
                 Change(
@@ -91,8 +97,10 @@ def stop_steps(decided: ReplaceDecision) -> tuple[Step, ...]:
 
 
 def state_of(decided: ReplaceDecision, world: StepContext) -> frozenset[str] | None:
-    """Files and containers on the host now; None if that is unknown.
-    Raises Unreachable and its subclasses."""
+    """Return keywords for the files and containers that are on the host now, or None if that is unknown.
+
+    Raises Unreachable and its subclasses.
+    """
     paths = (decided.manifest, decided.manifest_aside, decided.data, decided.data_aside)
     argv = (*decided.layout.sudo, "sh", "-c", _STATE, "etcdtui-state", *paths)
     words = look(world, decided.host, argv, timeout=checks.ASK)
@@ -101,24 +109,25 @@ def state_of(decided: ReplaceDecision, world: StepContext) -> frozenset[str] | N
 
 @precheck(Refusal.MEMBER_ALIVE)
 def _stopped(world: StepContext, decided: ReplaceDecision) -> CheckResult:
-    """The manifest is moved away and no container runs."""
+    """Check that the manifest has been moved away and that no container is running."""
     state = state_of(decided, world)
     if state is None:
         return CheckResult(False, unknown(decided.host))
     if "manifest" in state:
         return CheckResult(
             False,
-            f"{decided.manifest} is still on {decided.host}: the kubelet starts it. Move it away.",
+            f"{decided.manifest} is still on {decided.host}, so the kubelet will start etcd. Move it away.",
         )
     if "no-runtime" in state:
         return CheckResult(
             False,
-            f"crictl on {decided.host} does not tell whether etcd still runs: sudo systemctl start crio",
+            f"crictl on {decided.host} cannot tell whether etcd is still running. "
+            "Start CRI-O there: sudo systemctl start crio",
         )
     if "running" in state:
-        return CheckResult(False, f"etcd's container on {decided.host} still runs.")
-    kept = "" if "manifest-kept" in state else " There was no manifest to be moved."
-    return CheckResult(True, f"etcd on {decided.host} is stopped, no container of it runs.{kept}")
+        return CheckResult(False, f"etcd's container on {decided.host} is still running.")
+    kept = "" if "manifest-kept" in state else " There was no manifest to move."
+    return CheckResult(True, f"etcd on {decided.host} is stopped and has no running container.{kept}")
 
 
 @precheck(Refusal.OWN_MOUNT)
@@ -137,10 +146,10 @@ def _put_aside(world: StepContext, decided: ReplaceDecision) -> CheckResult:
         if "data-kept" in state:
             return CheckResult(
                 False,
-                f"{decided.data_aside} is there already, and {decided.data} again: etcd was started "
-                f"once more on {decided.host}. Move that folder elsewhere, then try again.",
+                f"Both {decided.data_aside} and {decided.data} exist, so etcd was started again on "
+                f"{decided.host}. Move the second directory elsewhere, then try again.",
             )
         return CheckResult(False, f"{decided.data} is still on {decided.host}.")
     if "data-kept" in state:
         return CheckResult(True, f"The old data is kept as {decided.data_aside} on {decided.host}.")
-    return CheckResult(True, f"There is no data of etcd on {decided.host}.")
+    return CheckResult(True, f"There is no etcd data on {decided.host}.")

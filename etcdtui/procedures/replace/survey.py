@@ -25,7 +25,7 @@ from etcdtui.text import clean
 
 
 def case_of(view: ClusterView, target: Member) -> Case:
-    """The applicable case of the documentation. Raises NotAllowed if there is none."""
+    """Return the case of the official documentation that applies. Raises NotAllowed if none does."""
     row = judge(view).member(target.id)
     host = row.host if row else None
     facts = view.api.current(view.now, FRESH_API)
@@ -42,30 +42,32 @@ def case_of(view: ClusterView, target: Member) -> Case:
         return Case.NOT_READY
     if other:
         raise NotAllowed(
-            f"The node {target.name} is Ready: its etcd must be stopped first. But the host that answers by "
-            f"SSH at its address calls itself {clean(other, 100)}: it may be another machine.",
-            f"Look which of them is {target.name}, then begin again.",
+            f"The node {target.name} is Ready, so its etcd must be stopped first. But the host that answers "
+            f"SSH at its address calls itself {clean(other, 100)}, so it may be another machine.",
+            f"Find out which of them is {target.name}, then start again.",
             code=Refusal.NO_HOST,
         )
     reason = f": {host.link.problem.message}" if host and host.link.problem else "."
     raise NotAllowed(
-        f"The node {target.name} is Ready, so its etcd is to be stopped there first, but it cannot be "
+        f"The node {target.name} is Ready, so its etcd must be stopped first, but it cannot be "
         f"reached by SSH{reason}",
-        f"Open a way to {target.name} by SSH, then begin again.",
+        f"Make {target.name} reachable by SSH, then start again.",
         code=Refusal.NO_HOST,
     )
 
 
 def bare_metal(target: Member, machine: str) -> NotAllowed:
-    """The refusal on bare metal, before anything is deleted: a new Machine
-    gets no host until one is registered."""
+    """Return the refusal for bare metal, where a new Machine gets no host until one is registered.
+
+    It is raised before anything is deleted.
+    """
     return NotAllowed(
-        f"Cannot replace {target.label}: it runs on bare metal, and a new Machine gets no host before you "
+        f"Cannot replace {target.label}: it runs on bare metal, and a new Machine gets no host until you "
         "register one. Nothing was changed.",
-        "If the hardware can be repaired, repair it and start it. Else follow OpenShift's documentation, "
-        "“Replacing an unhealthy bare metal etcd member whose machine is not running or whose node is not "
-        f"ready”: it removes the member ({target.hex_id}), deletes the Machine {machine} and its "
-        "BareMetalHost, registers the new host with its BMC secret, and only then makes the new Machine.",
+        "If the hardware can be repaired, repair it and start it. Otherwise follow OpenShift's "
+        "documentation, “Replacing an unhealthy bare metal etcd member whose machine is not running or whose "
+        f"node is not ready”: it removes the member ({target.hex_id}), deletes the Machine {machine} and its "
+        "BareMetalHost, registers the new host with its BMC secret, and only then creates the new Machine.",
         code=Refusal.NO_REPAIR,
     )
 
@@ -73,8 +75,11 @@ def bare_metal(target: Member, machine: str) -> NotAllowed:
 def look(
     api: KubernetesApi | None, view: ClusterView, target: Member, case: Case, taken: Sequence[str] = ()
 ) -> Platform:
-    """``api`` is None if none is configured; ``taken`` are names of machines that this procedure creates
-    earlier. Raises NotAllowed if the API does not answer, or would refuse a later step."""
+    """Query the API for the facts about the platform that the plan needs.
+
+    ``api`` is None if none is configured. ``reserved_machine_names`` belong to machines that this procedure
+    creates earlier. Raises NotAllowed if the API does not answer, or would refuse a later step.
+    """
     if api is None:
         return Platform(
             rebuild=MachineReplacement.STAYS if case is Case.CRASHING else MachineReplacement.BY_HAND
@@ -87,14 +92,14 @@ def look(
         advice = exc.hint if isinstance(exc, Forbidden) else ""
         raise NotAllowed(
             f"Cannot replace {target.label} with this login. {exc.message} Nothing was changed.",
-            advice or "Log in as a user who may do that. On a managed cluster, ask its provider's support.",
+            advice or "Log in as a user with that permission. On a managed cluster, contact the provider.",
             code=Refusal.NO_ACCESS,
         ) from exc
     except EtcdTuiError as exc:
         raise NotAllowed(
-            f"The API must be asked before {target.label} can be replaced: quorum guard, secrets and machine "
-            f"are there. {exc.message}",
-            exc.hint or "Wait until it answers; while a quorum holds, nothing is lost by that.",
+            f"Replacing {target.label} requires the API, which holds the quorum guard, the secrets and the "
+            f"machine. {exc.message}",
+            exc.hint or "Wait until the API answers. As long as quorum holds, waiting does no harm.",
             code=Refusal.NO_API,
         ) from exc
 

@@ -1,4 +1,4 @@
-"""Judgement of a member marked for removal, used for both its mark and the plan. Pure."""
+"""Judges a member that is marked for removal. Both the mark and the plan use this judgement. No I/O."""
 
 from __future__ import annotations
 
@@ -31,8 +31,10 @@ def judge_removal(
     now: float | None = None,
     probe: Probe | None = None,
 ) -> Judgement:
-    """Judge the member ``member_id`` among those ``marked``, in their order. ``probe`` is its last
-    examination, without which it is unknown whether a smaller repair is enough."""
+    """Judge the removal of the member ``member_id`` among those ``marked``, in their order.
+
+    ``probe`` is the member's last probe. Without one it is unknown whether a smaller repair is enough.
+    """
     verdict = mark_verdict(view, member_id, marked, now=now)
     row = judge(view).member(member_id)
     if row is None:
@@ -75,7 +77,7 @@ def judge_removal(
     if not row.member.started:
         told = f"a control plane node may need {row.member.label}. Wait until it starts."
         return Judgement(Standing.DISCOURAGED, _against(told), verdict.sums, only_removed=True, warning=told)
-    has_host = view.holds_name(row.member)  # else its host belongs to another member now
+    has_host = view.holds_name(row.member)  # otherwise its host now belongs to another member
     try:
         case = case_of(view, row.member) if has_host else Case.FORMER
         if probe is not None and probe.machine is not None and case is not Case.CRASHING:
@@ -83,14 +85,13 @@ def judge_removal(
     except NotAllowed as refusal:
         return Judgement(Standing.REFUSED, refusal.message, verdict.sums, refusal.hint, code=refusal.code)
     if probe is None:
-        told = f"Examining {row.member.label}: a restart may be enough."
+        told = f"Diagnosing {row.member.label}: a restart may be enough."
         return Judgement(Standing.EXAMINING, told, verdict.sums)
     seen = examine(view, member_id, probe)
     if not has_host and seen.advice is not Advice.REMOVE:
         told = f"Cannot remove {row.member.label}: {seen.what.removeprefix(f'{seen.name} ')}."
-        return Judgement(
-            Standing.REFUSED, told, verdict.sums, "Examine it: enter on its row.", code=Refusal.MEMBER_ALIVE
-        )
+        hint = "Press Enter on its row to diagnose it."
+        return Judgement(Standing.REFUSED, told, verdict.sums, hint, code=Refusal.MEMBER_ALIVE)
     if seen.advice in {Advice.REPLACE, Advice.REMOVE}:
         return _allow(view, verdict, only_removed=seen.advice is Advice.REMOVE)
     return _discouraged(seen, verdict.sums)
@@ -100,7 +101,7 @@ def _allow(view: ClusterView, verdict: Removal, *, only_removed: bool) -> Judgem
     if not list_full(view, judge(view), by_operator=not only_removed):
         return Judgement(Standing.ALLOWED, verdict.short, verdict.sums, only_removed=only_removed)
     told = (
-        "its steps write to the API, which fails under the alarm NOSPACE. Free space first: :help maintenance"
+        "its steps write to the API, which fails during a NOSPACE alarm. Free space first: :help maintenance"
     )
     return Judgement(
         Standing.DISCOURAGED, _against(told), verdict.sums, only_removed=only_removed, warning=told
@@ -108,23 +109,23 @@ def _allow(view: ClusterView, verdict: Removal, *, only_removed: bool) -> Judgem
 
 
 def _first(row: MemberHealth, signs: Sequence[Sign]) -> str:
-    """The next step for a member that is not certainly down."""
+    """Return the next step for a member that may still be alive."""
     if row.state is MemberState.FOREIGN and row.problem is not None:
         return row.problem.hint
     if row.status is not None and row.current and "CORRUPT" in row.status.own_alarms:
-        return f"See whether it is the one that differs (:hashes). {STOP_FIRST}"
+        return f"Check whether its data differs from the others (:hashes). {STOP_FIRST}"
     down = in_one(signs)
     doubt = f"The sources disagree: {down}. " if down else ""
-    return f"{doubt}Diagnose it: enter on its row."
+    return f"{doubt}Press Enter on its row to diagnose it."
 
 
 def _discouraged(seen: Examination, sums: str) -> Judgement:
-    """A smaller repair is enough; where etcdtui plans it, its key is named."""
+    """Advise against the removal because a smaller repair is enough. Name its key if etcdtui can run it."""
     command = ManualCommand(seen.command, seen.host) if seen.command else None
     if seen.repairable:
         key = f"F on {seen.name}"
         told = f"{seen.what}. {key}: {seen.step[:1].lower()}{seen.step[1:]}."
-        warning = f"{seen.what}. {seen.step}: esc, then {key}."
+        warning = f"{seen.what}. {seen.step}: press Esc, then {key}."
     else:
         told = warning = f"{seen.what}. {seen.step}."
     return Judgement(Standing.DISCOURAGED, _against(told), sums, warning=warning, instead=command)
