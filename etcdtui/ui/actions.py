@@ -1,4 +1,4 @@
-"""Actions of the app that commands and keys run. Those of one subject are in the base classes."""
+"""The app's actions, which commands and keys run. Base classes hold the actions for one subject each."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from etcdtui.ui.restore.navigation import RestoreActions
 
 
 class CommandProvider(Provider):
-    """The commands in the command palette."""
+    """Provides etcdtui's commands to Textual's command palette."""
 
     def _allowed(self) -> list[tuple[Command, Callable[[], None]]]:
         app = cast(VerbActions, self.app)
@@ -41,14 +41,19 @@ class CommandProvider(Provider):
 
 
 class VerbActions(MemberActions, BackupActions, RestoreActions, JournalActions, ContextActions):
-    """Textual runs no action that ``check_action`` refuses, so none asks about read-only mode itself."""
+    """All actions of the app.
 
-    OWN_KEYS: ClassVar[tuple[tuple[str, str], ...]] = ()  # of a subclass, for the help
+    Textual does not run an action that ``check_action`` rejects, so the actions need not check for read-only
+    mode themselves.
+    """
+
+    # keys that a subclass adds to the help
+    OWN_KEYS: ClassVar[tuple[tuple[str, str], ...]] = ()
     host_keys: HostKeys
     debts: GuardReminders
 
     def do(self, command: Command, words: str = "") -> None:
-        """Run a command as its key would; in read-only mode, say why not."""
+        """Run a command as if its key had been pressed, or explain that read-only mode disables it."""
         if self.refuses(command.action):
             self.tell(explain(self.cluster.name, command.action))
         elif command.takes:
@@ -92,7 +97,7 @@ class VerbActions(MemberActions, BackupActions, RestoreActions, JournalActions, 
 
     def action_refresh_now(self) -> None:
         self.cluster.refresh()
-        self.notify("Asking every source now.", timeout=2, markup=False)
+        self.notify("Refreshing all sources.", timeout=2, markup=False)
 
     def action_trust(self) -> None:
         self.host_keys.again()

@@ -49,11 +49,11 @@ from etcdtui.ui.theme import CALM
 from etcdtui.ui.widgets.key_debounce import DebouncedDialog
 from etcdtui.ui.widgets.type_ahead import TypedAhead
 
-GATHER = 0.08  # seconds to wait for further news, because members answer one after another
+GATHER = 0.08  # members respond one after another, so wait for further changes
 SHORTEST = 0.25  # minimum seconds between two updates of the screen
-CLOSING = 0.8  # longest wait for closing connections at the end, seconds
-LOADED = 8.0  # seconds after which all required modules are loaded
-TURN = 0.0005  # longest time that a computing thread may delay a key, seconds
+CLOSING = 0.8  # seconds to wait for connections to close on exit
+LOADED = 8.0  # by then, all required modules are loaded
+TURN = 0.0005  # the longest that a busy thread may delay a key press, in seconds
 
 
 def _findings(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
@@ -82,7 +82,7 @@ class EtcdTui(VerbActions):
         driver_class: type[Driver] | None = None,
     ) -> None:
         colour = "NO_COLOR" not in os.environ
-        # Only with the terminal's own colours does NO_COLOR give no colours instead of shades of grey.
+        # Textual renders NO_COLOR as shades of grey unless it uses the terminal's own colours.
         super().__init__(
             driver_class=driver_class or driver_for_terminal(), ansi_color=None if colour else True
         )
@@ -95,8 +95,13 @@ class EtcdTui(VerbActions):
         self.palette = self._palette()
         self.dashboard = DashboardScreen(cluster.colour)
         self.control = Control(self, self.dashboard)
-        self.host_keys, self.marks, self.debts = HostKeys(self), Marks(), GuardReminders(self, self.control)
-        self._every, self._painted, self._due, self._news = tick, -1.0, False, False
+        self.host_keys = HostKeys(self)
+        self.marks = Marks()
+        self.debts = GuardReminders(self, self.control)
+        self._every = tick
+        self._painted = -1.0
+        self._due = False
+        self._news = False
         self._held_since: float | None = None
         self._typed_ahead = TypedAhead()
 
@@ -108,7 +113,9 @@ class EtcdTui(VerbActions):
         self.call_after_refresh(self._begin)
 
     def _begin(self) -> None:
-        """Only after the first frame, because imports and connections take time."""
+        """Start the monitors and timers. This waits for the first frame, because imports and connections are
+        slow.
+        """
         self.cluster.start(self._changed)
         self.update_state()
         self.set_interval(self._every, self._tick)
@@ -126,21 +133,24 @@ class EtcdTui(VerbActions):
     # screen state
 
     def _changed(self) -> None:
-        """Called from any thread. Posts one message at a time, because waking the loop is expensive."""
+        """Post a ViewChanged message, from any thread.
+
+        Only one message is pending at a time, because waking the event loop is expensive.
+        """
         if not self._news:
             self._news = True
             self.post_message(ViewChanged())
 
     @on(ViewChanged)
     def _view_changed(self) -> None:
-        """Schedule an update, soon but not more often than useful to the eye."""
+        """Schedule a screen update soon, but no more often than a reader can follow."""
         self._news = False
         if not self._due:
             self._due = True
             self.set_timer(max(GATHER, self._painted + SHORTEST - self.clock()), self.update_state)
 
     def _tick(self) -> None:
-        """Update ages even without news; unnecessary if news is as frequent as the ticks."""
+        """Update the screen so that ages keep counting, unless a change has just updated it."""
         if self.clock() - self._painted > 0.9 * self._every:
             self.update_state()
 
@@ -170,7 +180,7 @@ class EtcdTui(VerbActions):
         for name in self.marks.let_go(view):
             if self.control.running:
                 continue  # the procedure reports it itself, and may be asking a question
-            self.notify(f"{name} is no member any more: its mark is gone.", timeout=8, markup=False)
+            self.notify(f"{name} is no longer a member and has been unmarked.", timeout=8, markup=False)
         if first_look(view, health):
             return ScreenState(view, health, read_only=self.cluster.read_only, first_look=True)
         found = [one for one in self.findings(view, health) if not self.control.shows(one)]
@@ -192,7 +202,7 @@ class EtcdTui(VerbActions):
                 return
 
     def pop_screen(self) -> AwaitComplete:
-        """The screen below was not updated while it was hidden: its first frame shows the present state."""
+        """Close the top screen and update the one below it, which got no updates while it was hidden."""
         closing = super().pop_screen()
         self._show()
         return closing
@@ -209,7 +219,7 @@ class EtcdTui(VerbActions):
                 widget.refresh()
 
     async def on_event(self, event: events.Event) -> None:
-        """A new dialog ignores what is typed, because it was meant for the previous screen."""
+        """Drop input that reaches a dialog just after it opens, because it was meant for the previous screen."""
         if isinstance(event, events.Key | events.Paste) and not event.is_forwarded:
             if self.screen_stack and isinstance(self.screen, DebouncedDialog) and self.screen.deaf():
                 return
@@ -272,6 +282,6 @@ class EtcdTui(VerbActions):
 
 def _set_aside() -> None:
     """Exclude long-lived objects from garbage collection, whose repeated scans would delay keys."""
-    gc.unfreeze()  # those of a former cluster
+    gc.unfreeze()  # release the objects of a previously opened cluster
     gc.collect()
     gc.freeze()

@@ -1,7 +1,7 @@
-"""Blocking calls in daemon threads, so that they never delay the end of the program.
+"""Runs blocking calls in daemon threads, so that they never delay the program's exit.
 
-The program would wait for an executor's threads, even those stuck in a dead connection.
-The result arrives as one message.
+An executor is not used, because Python waits for its threads on exit, even if they are stuck on a broken
+connection. The result of a call arrives as one message.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ T = TypeVar("T")
 
 @dataclass
 class CallEnded(Message):
-    """A background call ended: run ``then`` on the event loop, even behind a dialog."""
+    """A background call has finished. The app runs ``callback`` on the event loop, even behind a dialog."""
 
     then: Callable[[], None]
 
@@ -35,8 +35,10 @@ def in_background(
     *,
     name: str,
 ) -> None:
-    """Run ``call`` in a thread, then ``done`` or ``failed`` on the event loop. An exception other than
-    EtcdTuiError is reported as a defect."""
+    """Run ``call`` in a thread, then ``on_success`` or ``on_error`` on the event loop.
+
+    Any exception other than EtcdTuiError is reported as a bug.
+    """
 
     def work() -> None:
         try:
@@ -46,7 +48,7 @@ def in_background(
             pump.post_message(CallEnded(lambda: failed(error)))
         except Exception as exc:
             logging.getLogger(__name__).exception("background call %s", name)
-            defect = EtcdTuiError(f"Defect in etcdtui ({name}): {type(exc).__name__}: {exc}")
+            defect = EtcdTuiError(f"Internal error in etcdtui ({name}): {type(exc).__name__}: {exc}")
             pump.post_message(CallEnded(lambda: failed(defect)))
         else:
             pump.post_message(CallEnded(lambda: done(result)))
@@ -55,7 +57,7 @@ def in_background(
 
 
 def close_within(close: Callable[[], Any], seconds: float) -> None:
-    """Run ``close``, which may hang, and wait at most ``seconds``."""
+    """Run ``close``, which may hang, and wait at most ``timeout`` seconds for it."""
     thread = threading.Thread(target=close, name="etcdtui-ui-close", daemon=True)
     thread.start()
     thread.join(seconds)

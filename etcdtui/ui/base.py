@@ -1,6 +1,7 @@
-"""All that screens know of the app. The app and its actions know the screens, never the reverse.
+"""The part of the app that screens may use. The app and its actions import screens, never the reverse.
 
-A screen reads from here, and asks for more with a message of ``messages.py`` or an action of the app.
+A screen reads state from here. For anything else it posts a message from ``messages.py`` or runs an action
+of the app.
 """
 
 from __future__ import annotations
@@ -28,7 +29,11 @@ if TYPE_CHECKING:
 
 
 class RunControl(Protocol):
-    """The one active procedure. Calls, not messages: an answer must count before the next key does."""
+    """Controls the one active procedure.
+
+    Screens call it directly instead of posting messages, so that an answer takes effect before the next key
+    is handled.
+    """
 
     run: ShownRun | None
 
@@ -41,7 +46,9 @@ class RunControl(Protocol):
 
 
 class BaseApp(QuietApp):
-    """``clock`` is monotonic; ``state`` is None until the first frame is drawn."""
+    """The app as screens see it. ``clock`` is monotonic, and ``state`` is None until the first frame is
+    drawn.
+    """
 
     cluster: ClusterPort
     procedures: ProcedurePort[Any]
@@ -50,27 +57,27 @@ class BaseApp(QuietApp):
     state: ScreenState | None = None
 
     def look(self) -> ScreenState:
-        """The present state, even while the screen is paused."""
+        """Return the current state of the cluster, even while the screen is paused."""
         raise NotImplementedError
 
     def update_state(self) -> None:
-        """Show the present state, and ask the questions that are due."""
+        """Show the current state, and open any prompts that are due."""
         raise NotImplementedError
 
     @property
     def busy(self) -> bool:
-        """Whether the user is typing or answering, so that no dialog may open by itself."""
+        """Whether the user is typing or answering a dialog, in which case no other dialog may pop up."""
         return isinstance(self.screen, ModalScreen | CommandPalette) or isinstance(self.focused, Input)
 
     def refuses(self, action: str) -> bool:
-        """Whether read-only mode is on, and disables this action of the app or of a screen."""
+        """Return whether read-only mode is on and disables this action of the app or of a screen."""
         return self.cluster.read_only and refuses(action)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         return not self.refuses(action)
 
     def tell(self, error: EtcdTuiError) -> None:
-        """Show an error or a refusal in full, until it is closed."""
+        """Show an error or a refusal in a dialog that stays until the user closes it."""
         from etcdtui.ui.dialogs.error import Notice
 
         self.push_screen(Notice(error))
@@ -81,7 +88,7 @@ class BaseApp(QuietApp):
             self.push_screen(screen())
 
     def back_to(self, screen: Screen[Any]) -> None:
-        """Close all screens above this open one."""
+        """Close all screens above this one, which must be open."""
         while self.screen is not screen:
             self.pop_screen()
 
@@ -99,11 +106,15 @@ class BaseScreen(Screen[None]):
         return not self.app.refuses(action)
 
     def list_explained(self) -> list[Binding]:
-        """The keys that say so when read-only mode disables them."""
+        """Return the bindings that show an explanation when they are pressed in read-only mode."""
         return []
 
     def explain_key(self, event: events.Key) -> None:
-        """Called by the app, which alone knows whether the key was typed ahead for a field."""
+        """Show a notification if read-only mode disables this key.
+
+        The app calls this method, because only the app knows whether the key was typed ahead for an input
+        field.
+        """
         for binding in self.list_explained():
             if self.app.refuses(binding.action) and event.key in binding.key.split(","):
                 event.prevent_default()

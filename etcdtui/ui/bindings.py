@@ -1,4 +1,4 @@
-"""Key bindings of all screens, used for footer and help; those of commands are in ``commands.py``."""
+"""Key bindings of all screens, also used for the footer and help. ``commands.py`` has the keys of commands."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ NAMES = {
 
 
 def _of_app(command: Command) -> Binding:
-    """The binding of a command."""
+    """Return the binding that runs a command's action on the app."""
     first = command.key.partition(",")[0]
     return _key(
         command.key,
@@ -45,123 +45,125 @@ DASHBOARD = [
     *(_of_app(command) for command in COMMANDS if command.key and not command.of_member),
     _key("slash", "filter", "Filter", "Show only the rows that contain a word", shown_as="/"),
     _key("colon", "app.command_line", "Command", "Type a command: :backups, :health, :q", shown_as=":"),
-    _key("f", "grow", "Maximise", "This pane alone, and back"),
-    _key("y", "copy", "Copy", "Copy the row or the finding"),
+    _key("f", "toggle_maximised", "Maximise", "Maximise this pane, or show all panes again"),
+    _key("y", "copy", "Copy", "Copy the selected row or finding"),
     _key("escape", "back", "Back", "Clear the filter, or show all panes again"),
 ]
 
 MEMBERS = [_of_app(command) for command in COMMANDS if command.key and command.of_member]
 
-# Named by findings and diagnoses as the next step, so that they also work on the page that says so.
+# Findings and diagnoses name these keys as the next step, so they also work on the pages that show them.
 ADVISED = [replace(_of_app(one), show=False) for one in COMMANDS if one.key in {"b", "R", "u"}]
 
 _COMPARE = ("c", "compare", "Compare", "Compare it with another backup or with the cluster")
 _FIND = ("o", "find", "Object", "Find an object in the backups")
-BACKUPS = [_key(*_COMPARE), _key(*_FIND)]  # hidden, because the footer has no room for them at 80 columns
+BACKUPS = [_key(*_COMPARE), _key(*_FIND)]  # hidden: they do not fit an 80-column footer
 
 GRAPHS = [
-    _key("right", "turn(1)", "Next", "The next graphs", show=True, shown_as="→"),
-    _key("left", "turn(-1)", "Previous", "The previous graphs"),
-    _key("t", "span", "Time", "Another span of time, from 2 minutes to 24 hours", show=True),
-    _key("enter", "explain", "Details", "The latencies as numbers, and what they mean"),
+    _key("right", "turn_page(1)", "Next", "Show the next graphs", show=True, shown_as="→"),
+    _key("left", "turn_page(-1)", "Previous", "Show the previous graphs"),
+    _key("t", "cycle_span", "Time", "Change the time range, from 2 minutes to 24 hours", show=True),
+    _key("enter", "explain", "Details", "Show the latencies as numbers and explain them"),
 ]
 
 # Keys common to all lists and tables, for the help.
 LISTS = [
-    ("enter", "everything known about the row"),
-    ("j k ↑ ↓", "up and down"),
-    ("g G", "first and last"),
-    ("< > s", "sort by another column"),
-    ("S", "reverse the order"),
-    ("tab shift+tab", "next and previous pane"),
-    ("^p", "palette: all commands, themes"),
+    ("enter", "Show the details of the row"),
+    ("j k ↑ ↓", "Move up and down"),
+    ("g G", "Go to the first or last row"),
+    ("< > s", "Sort by another column"),
+    ("S", "Reverse the order"),
+    ("tab shift+tab", "Go to the next or previous pane"),
+    ("^p", "Open the palette of commands and themes"),
 ]
 
-BACK = Binding("escape,q", "app.back", "Back", show=True, key_display="esc", tooltip="Back to where you were")
+BACK = Binding("escape,q", "app.back", "Back", show=True, key_display="esc", tooltip="Go back")
 COPY = Binding("y", "copy", "Copy", show=True, tooltip="Copy what is shown")
 
 MEMBER = [
-    Binding("r", "again", "Refresh", show=False, tooltip="Ask every host about this member now"),
+    Binding("r", "reload", "Refresh", show=False, tooltip="Check this member again from every host"),
     Binding("F", "fix", "Fix…", show=True, tooltip="Repair it in place; shows the plan first"),
     Binding("X", "replace", "Replace…", show=True, tooltip="Replace it; shows the plan first"),
-    Binding("l", "show('log')", "Log", show=True, tooltip="The last lines of its etcd log"),
-    Binding("d", "show('details')", "Details", show=True, tooltip="Everything known about it"),
-    Binding("a", "audit", "Accounts", show=False, tooltip="Who lists and writes most, by the audit logs"),
+    Binding("l", "show('log')", "Log", show=True, tooltip="Show the last lines of its etcd log"),
+    Binding("d", "show('details')", "Details", show=True, tooltip="Show all details of this member"),
+    Binding("a", "audit", "Accounts", show=False, tooltip="Show the busiest accounts in the audit logs"),
 ]
 
-GO = Binding("enter", "go", "Start", show=True, key_display="⏎", tooltip="Start, or confirm what is asked")
+GO = Binding("enter", "proceed", "Start", show=True, key_display="⏎", tooltip="Start, or confirm the step")
 PROCEDURE = [
     GO,
     Binding("n", "choose('no')", "Skip", show=True, tooltip="Continue without this step"),
     Binding("r", "choose('retry')", "Retry", show=True, tooltip="Run the step again"),
-    Binding("w", "choose('keep waiting')", "Wait", show=True, tooltip="Keep waiting for the same"),
-    Binding("x", "choose('skip')", "Skip…", show=True, tooltip="Continue without the step; asks why"),
-    Binding("b", "choose('break the lock')", "Break…", show=True, tooltip="Another's lock; asks why"),
-    Binding("s", "choose('stop here')", "Stop here", show=True, tooltip="What is done stays as it is"),
-    Binding("c", "cancel", "Stop…", show=True, tooltip="Says first what stopping leaves"),
-    Binding("d", "details", "Details", show=True, tooltip="Reason, exact command and output of a step"),
+    Binding("w", "choose('keep waiting')", "Wait", show=True, tooltip="Keep waiting for the step"),
+    Binding("x", "choose('skip')", "Skip…", show=True, tooltip="Skip the step; asks for a reason"),
+    Binding(
+        "b", "choose('break the lock')", "Break…", show=True, tooltip="Break another run's lock; asks why"
+    ),
+    Binding("s", "choose('stop here')", "Stop here", show=True, tooltip="Stop and keep the changes so far"),
+    Binding("c", "cancel", "Stop…", show=True, tooltip="Stop the run; shows the consequences first"),
+    Binding("d", "details", "Details", show=True, tooltip="Show a step's reason, command and output"),
     Binding("y", "copy", "Copy", show=True, tooltip="Copy the command"),
-    Binding("escape,q", "leave", "Back", show=True, key_display="esc", tooltip="What runs keeps running"),
+    Binding("escape,q", "leave", "Back", show=True, key_display="esc", tooltip="Go back; the run continues"),
 ]
 
 BACKUP = [
-    _key("b", "bring", "Download", "Copy it to this machine; shows the plan first", show=True),
-    _key("v", "prove", "Verify", "Verify the copy on this machine again", show=True),
+    _key("b", "download", "Download", "Copy it to this machine; shows the plan first", show=True),
+    _key("v", "verify", "Verify", "Verify the copy on this machine again", show=True),
     _key("h", "rehearse", "Rehearse", "Restore it into a temporary etcd on this machine", show=True),
     _key(*_COMPARE, show=True),
     _key(*_FIND, show=True),
 ]
 RECOVER = [
-    _key("r", "recover", "Recover…", "Recover this, or what is marked; shows the plan first", show=True),
+    _key("r", "recover", "Recover…", "Recover this or the marked objects; shows the plan first", show=True),
     _key("n", "recover_namespace", "Namespace…", "Recover its namespace; shows the plan first", show=True),
 ]
 COMPARISON = [
     _key("space", "mark", "Mark", "Mark it for recovery, or unmark it", show=True),
-    _key("a", "all", "All", "All differences, or only what was removed"),
+    _key("a", "all", "All", "Show all differences, or only removed objects"),
     _key("o", "find", "Backups", "Find the backups that hold this object"),
 ]
 OBJECT = [
-    _key("d", "difference", "Difference", "Its difference, or the whole object again", show=True),
+    _key("d", "difference", "Difference", "Switch between the diff and the whole object", show=True),
     _key("s", "secrets", "Secrets", "Show its secret values, or mask them again", show=True),
     _key("o", "find", "Backups", "Find the backups that hold this object"),
 ]
 FILTER = _key("slash", "filter", "Filter", "Show only what contains a word", show=True, shown_as="/")
-STEP_BACK = Binding("escape,q", "step_back", "Back", show=True, key_display="esc", tooltip="One step back")
+STEP_BACK = Binding("escape,q", "step_back", "Back", show=True, key_display="esc", tooltip="Go one step back")
 BACK_ESC = Binding("escape", "app.back", "Back", show=True, key_display="esc", tooltip="Back")
-CHANGE = _key("slash", "change", "Other", "Look for something else", show=True, shown_as="/")
-STOP = _key("x", "stop", "Stop", "Stop what is being read in the background", show=True)
+CHANGE = _key("slash", "change", "Search", "Search for another object", show=True, shown_as="/")
+STOP = _key("x", "stop", "Stop", "Stop reading in the background", show=True)
 
 RESTORE = [
-    _key("enter", "go_on", "Restore…", "Choose a backup to restore", show=True, shown_as="⏎"),
+    _key("enter", "choose_backup", "Restore…", "Choose a backup to restore", show=True, shown_as="⏎"),
     _key("c", "deleted", "Recover…", "List what was deleted since the last backup, to recover it", show=True),
     _key("s", "start", "Start…", "Diagnose the member, to start or repair it", show=True),
     _key("X", "replace", "Replace…", "Plan the replacement of the member", show=True),
     _key("Q", "quorum", "Quorum…", "Plan a quorum restore, which needs no backup", show=True),
-    _key("d", "details", "Details", "The data of every member, and all backups", show=True),
-    _key("r", "again", "Refresh", "Check every host again", show=True),
+    _key("d", "details", "Details", "Show every member's data and all backups", show=True),
+    _key("r", "reload", "Refresh", "Check every host again", show=True),
 ]
 RESTORE_BACKUP = [
     _key("c", "compare", "Compare", "Compare it with the cluster", show=True),
-    _key("d", "details", "Details", "Everything known about it; copy it here, verify it", show=True),
+    _key("d", "details", "Details", "Show its details; download or verify it", show=True),
 ]
 RESTORE_HOST = [_key("e", "export", "Export plan", "Write the whole plan to a file", show=True)]
-PUT_BACK = _key("B", "put_back", "Undo…", "Undo this restore; shows the plan first", show=True)
+PUT_BACK = _key("B", "undo_restore", "Undo…", "Undo this restore; shows the plan first", show=True)
 
-ALL = _key("a", "all", "All", "Also the commands that only read something", show=True)
-AGAIN = _key("r", "again", "Again", "Read it again", show=True)
-EXPORT = _key("E", "app.export", "Export", "Write the incident down as Markdown", show=True)
+ALL = _key("a", "all", "All", "Also show read-only commands", show=True)
+AGAIN = _key("r", "reload", "Refresh", "Read it again", show=True)
+EXPORT = _key("E", "app.export", "Export", "Export an incident report as Markdown", show=True)
 
-HELP = _key("question_mark", "app.help", "Help", "All keys", show=True, shown_as="?")
+HELP = _key("question_mark", "app.help", "Help", "Show all keys", show=True, shown_as="?")
 COMMAND = _key("colon", "app.command_line", "Command", "Type a command", shown_as=":")
 
-MANUAL = _key("m", "app.manual", "Manual", "All pages of the manual", show=True)
+MANUAL = _key("m", "app.manual", "Manual", "List the pages of the manual", show=True)
 
 PAGE = [COPY, BACK, HELP, COMMAND]  # on every page of a restore
 
 
 def shown(binding: Binding) -> str:
-    """The key as people write it."""
+    """Return the keys of a binding as people write them, such as "?" for "question_mark"."""
     return " ".join(NAMES.get(key, key) for key in binding.key.split(","))
 
 
-HELP_HIDDEN = _key("question_mark", "app.help", "Help", "All keys", shown_as="?")
+HELP_HIDDEN = _key("question_mark", "app.help", "Help", "Show all keys", shown_as="?")

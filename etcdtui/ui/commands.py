@@ -9,11 +9,12 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Command:
-    """``name`` is typed after a colon, ``key`` is pressed on the dashboard, ``action`` is the app's.
+    """A command of the app.
 
-    ``label`` names the key in the footer; without it the key is only in the help. ``of_member``: the key
-    works in the member list. ``takes`` is an example argument; a typed one is passed to the action. Commands
-    with ``changes_cluster`` are disabled in read-only mode.
+    ``name`` is typed after a colon, ``key`` is pressed on the dashboard, and ``action`` names the app's
+    action. ``label`` describes the key in the footer; without it, the key appears only in the help. With
+    ``acts_on_member``, the key works in the member list. A command with an ``example_argument`` accepts an
+    argument and passes it to the action. Commands with ``changes_cluster`` are disabled in read-only mode.
     """
 
     name: str
@@ -29,16 +30,16 @@ class Command:
 
 COMMANDS = (
     Command(
-        "diagnose", "diagnose", "Why is this member failing, and what to do", aliases=("describe",),
+        "diagnose", "diagnose", "Find out why this member fails and what to do", aliases=("describe",),
         takes="masternode3",
     ),
     Command(
         "fix", "fix", "Repair this member in place; shows the plan first", "F", changes_cluster=True,
         takes="masternode3", of_member=True,
     ),
-    Command("logs", "logs", "The last log lines of this member", "l", takes="masternode3", of_member=True),
+    Command("logs", "logs", "Show this member's last log lines", "l", takes="masternode3", of_member=True),
     Command(
-        "details", "details", "Everything known about this member", "d", takes="masternode3", of_member=True,
+        "details", "details", "Show all details of this member", "d", takes="masternode3", of_member=True,
     ),
     Command(
         "mark", "mark", "Mark a member for replacement, or unmark it", "x,space", "Mark",
@@ -52,13 +53,13 @@ COMMANDS = (
         "lead", "lead", "Make this member the leader; shows the plan first", "L", changes_cluster=True,
         takes="masternode2", of_member=True,
     ),
-    Command("marks", "marks", "The marked members, and whether each can be removed"),
+    Command("marks", "marks", "List the marked members and whether each can be removed"),
     Command(
         "backup", "backup", "Back up the cluster; shows the plan first", "b", "Backup",
         aliases=("b", "snapshot", "save"), changes_cluster=True,
     ),
     Command(
-        "restore", "restore", "Is a restore needed? Checks first, then shows the plan", "R", "Restore…",
+        "restore", "restore", "Check whether a restore is needed, then show the plan", "R", "Restore…",
         changes_cluster=True,
     ),
     Command(
@@ -66,14 +67,15 @@ COMMANDS = (
         takes="shop",
     ),
     Command(
-        "maintenance", "maintenance", "Can this node be rebooted now?", "m", aliases=("reboot", "drain"),
+        "maintenance", "maintenance", "Check whether this node can be rebooted now", "m",
+        aliases=("reboot", "drain"),
     ),
     Command(
         "upload", "upload", "Upload the last verified backup to stores that lack it", "u", "Upload",
         aliases=("u",), changes_cluster=True,
     ),
     Command(
-        "csr", "requests", "Review and approve certificate requests of nodes",
+        "csr", "approve_csrs", "Review and approve the nodes' certificate requests",
         aliases=("requests", "csrs", "c"), changes_cluster=True,
     ),
     Command(
@@ -81,49 +83,54 @@ COMMANDS = (
         changes_cluster=True,
     ),
     Command(
-        "leftovers", "leftovers", "Move old data out of etcd's folder; shows the plan first",
+        "leftovers", "move_leftovers", "Move old data out of etcd's directory; shows the plan first",
         changes_cluster=True,
     ),
     Command(
-        "prune", "prune", "Delete old backups by the rules; shows them first", changes_cluster=True,
+        "prune", "prune", "Delete backups past their retention; lists them first", changes_cluster=True,
     ),
     Command(
-        "undo", "put_back", "Undo a restore; shows the plan first", aliases=("putback",),
+        "undo", "undo_restore", "Undo a restore; shows the plan first", aliases=("putback",),
         changes_cluster=True,
     ),
-    Command("resume", "resume", "Continue or abandon what was interrupted", changes_cluster=True),
-    Command("guard", "debts", "Is the quorum guard still off? Turns it on", aliases=("debts", "g")),
-    Command("members", "go_to(1)", "The members of the cluster", "1", aliases=("m",)),
-    Command("latency", "go_to(2)", "How long reads take, and the disks", "2", aliases=("l",)),
-    Command("backups", "go_to(3)", "The backups in all places", "3", aliases=("snapshots",)),
-    Command("findings", "go_to(4)", "What is wrong, and the next step", "4", aliases=("f",)),
-    Command("graphs", "go_to(5)", "Latencies, requests and database size over time", "5"),
+    Command("resume", "resume", "Resume or abandon an interrupted run", changes_cluster=True),
+    Command("guard", "quorum_guard", "Turn the quorum guard back on if it is off", aliases=("debts", "g")),
+    Command("members", "go_to(1)", "Show the members of the cluster", "1", aliases=("m",)),
+    Command("latency", "go_to(2)", "Show read and disk latencies", "2", aliases=("l",)),
+    Command("backups", "go_to(3)", "Show the backups in all locations", "3", aliases=("snapshots",)),
+    Command("findings", "go_to(4)", "Show what is wrong and what to do next", "4", aliases=("f",)),
+    Command("graphs", "go_to(5)", "Graph latencies, requests and database size over time", "5"),
     Command("find", "find", "Find an object in the backups", takes="deployment prod/web"),
-    Command("space", "space", "What fills the database, and what grew"),
-    Command("hashes", "hashes", "Do all members hold the same data?", aliases=("hashkv",)),
+    Command("space", "space", "Show what fills the database and what has grown"),
+    Command("hashes", "hashes", "Check that all members hold the same data", aliases=("hashkv",)),
     Command("health", "health", "Run etcdctl endpoint health and show its output", "H", aliases=("h",)),
     Command(
-        "journal", "journal", "What was done on this cluster, and by whom", "J", aliases=("j", "history"),
+        "journal", "journal", "Show what was done on this cluster and by whom", "J", aliases=("j", "history"),
     ),
     Command(
-        "export", "export", "Write the incident as Markdown, with its timeline", "E", aliases=("incident",),
+        "export", "export", "Export an incident report with a timeline, as Markdown", "E",
+        aliases=("incident",),
     ),
-    Command("log", "log", "Commands that ran on the hosts", "at", aliases=("audit",)),
+    Command("log", "log", "Show the commands that ran on the hosts", "at", aliases=("audit",)),
     Command("ctx", "context", "List the clusters, or switch to one", aliases=("contexts",), takes="prod"),
-    Command("trust", "trust", "Decide about unknown SSH host keys"),
+    Command("trust", "trust", "Review unknown SSH host keys"),
     Command("pause", "pause", "Pause the screen; data is still collected", "p"),
     Command("refresh", "refresh_now", "Refresh everything now", "r", aliases=("r",)),
     Command("theme", "change_theme", "Choose another theme"),
     Command(
-        "help", "help", "All keys, or a page of the manual", "question_mark", "Help", aliases=("?",),
+        "help", "help", "Show all keys, or a page of the manual", "question_mark", "Help", aliases=("?",),
         takes="backup",
     ),
-    Command("manual", "manual", "All pages of the manual", aliases=("docs",)),
-    Command("quit", "quit", "Quit; asks while a procedure runs", "q", "Quit", aliases=("q", "q!", "exit")),
+    Command("manual", "manual", "List the pages of the manual", aliases=("docs",)),
+    Command("quit", "quit", "Quit; asks first if a procedure is running", "q", "Quit",
+            aliases=("q", "q!", "exit")),
 )  # fmt: skip
 
 
-CHANGING = frozenset(one.action for one in COMMANDS if one.changes_cluster) | {"bring", "recover_namespace"}
+CHANGING = frozenset(one.action for one in COMMANDS if one.changes_cluster) | {
+    "download",
+    "recover_namespace",
+}
 """Actions that read-only mode disables."""
 
 # Similarity required between a typing mistake and a suggestion; higher if the command changes the cluster.
@@ -131,7 +138,7 @@ NEAR, VERY_NEAR = 0.7, 0.85
 
 
 def find_name(words: str) -> Command | None:
-    """The command with this name or alias, or the only one that starts with it."""
+    """Return the command with this name or alias, or else the only command that starts with it."""
     word = words.strip().lstrip(":").lower()
     for one in COMMANDS:
         if word in (one.name, *one.aliases):
@@ -141,14 +148,16 @@ def find_name(words: str) -> Command | None:
 
 
 def find_command(line: str) -> tuple[Command, str] | None:
-    """The command of a typed line, and its argument; None for an unexpected argument."""
+    """Return the command and argument of a typed line, or None if the command or argument is not valid."""
     word, _, rest = line.strip().lstrip(":").strip().partition(" ")
     one = find_name(word)
-    return (one, rest.strip()) if one is not None and (one.takes or not rest.strip()) else None
+    if one is None or (rest.strip() and not one.takes):
+        return None
+    return one, rest.strip()
 
 
 def unknown(words: str, commands: Sequence[Command] = COMMANDS) -> str:
-    """The message for an unknown command; it suggests only ``commands``."""
+    """Return the error message for an unknown command. Only ``commands`` are suggested."""
     word = words.strip().lstrip(":")
     first, space, _ = word.partition(" ")
     if space and (one := find_name(first)) is not None:
@@ -157,12 +166,12 @@ def unknown(words: str, commands: Sequence[Command] = COMMANDS) -> str:
     if len(begun) > 1:
         return f"{word} could be {' or '.join(begun)}."
     near = _nearest(word.lower(), commands)
-    hint = f"Did you mean :{near.name}?" if near is not None else "? lists all commands."
+    hint = f"Did you mean :{near.name}?" if near is not None else "Press ? to list all commands."
     return f"There is no command {word[:40]!r}. {hint}"
 
 
 def _nearest(word: str, commands: Sequence[Command]) -> Command | None:
-    """A suggestion for a mistyped name; stricter for commands that change the cluster."""
+    """Return a suggestion for a mistyped name. Commands that change the cluster need a closer match."""
     alike = {
         one: max(difflib.SequenceMatcher(None, word, name).ratio() for name in (one.name, *one.aliases))
         for one in commands

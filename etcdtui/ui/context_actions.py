@@ -1,4 +1,4 @@
-"""`:ctx`: lists the clusters, and ends the app for another one. Its caller opens that in a new app."""
+"""The `:ctx` command, which lists the clusters or exits the app so that its caller opens another one."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from etcdtui.ui.ports import ContextsPort, MenuEntry
 
 
 class ContextActions(BaseApp):
-    """``next_context``: the name of the cluster for which the app has ended."""
+    """Switches clusters. After the app exits, ``next_context`` names the cluster to open next."""
 
     contexts: ContextsPort | None
     next_context: str | None = None
@@ -24,11 +24,11 @@ class ContextActions(BaseApp):
         if name is None or self._refuse_switch():
             return
         if contexts is None:
-            self.notify("The demo has one cluster. For yours: q, then etcdtui.", markup=False)
+            self.notify("The demo has only one cluster. To open yours, quit and run etcdtui.", markup=False)
         elif not name:
             in_background(self, contexts.list_entries, self._show_contexts, self.tell, name="contexts")
         elif name == contexts.current:
-            self.notify(f"{self.cluster.name} is open already.", markup=False)
+            self.notify(f"{self.cluster.name} is already open.", markup=False)
         else:
             prepare = partial(contexts.prepare, name)
             in_background(self, prepare, lambda _: self._leave_for(name), self.tell, name="context")
@@ -37,7 +37,7 @@ class ContextActions(BaseApp):
         from etcdtui.ui.dialogs.menu import MenuScreen
 
         if not self.busy:
-            self.push_screen(MenuScreen("Switch cluster", ("NAME", "FROM"), *found), self.action_context)
+            self.push_screen(MenuScreen("Switch cluster", ("NAME", "SOURCE"), *found), self.action_context)
 
     def _leave_for(self, name: str) -> None:
         # Meanwhile the user may have quit, or started a procedure.
@@ -46,7 +46,7 @@ class ContextActions(BaseApp):
             self.exit()
 
     def _refuse_switch(self) -> bool:
-        """Say so if a procedure runs."""
+        """Show an error and return True if a procedure is running."""
         run = self.control.run
         if run is None or not run.running:
             return False
@@ -54,7 +54,7 @@ class ContextActions(BaseApp):
         self.tell(
             NotAllowed(
                 f"Cannot switch clusters: “{run.procedure.title}” is running on {self.cluster.name}.",
-                f"Wait for its end, or stop it: {key} on the dashboard shows it.",
+                f"Wait for it to finish, or stop it. Press {key} on the dashboard to see it.",
                 code=Refusal.BUSY,
             )
         )

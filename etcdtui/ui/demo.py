@@ -1,4 +1,4 @@
-"""The application of the demo: the usual one, with a menu that breaks and heals its lab."""
+"""The demo app, which is the normal app plus a menu that breaks and heals its lab."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ MENU = Binding("exclamation_mark", "faults", "Break/heal", key_display="!", tool
 
 
 class DemoTui(EtcdTui):
-    """``apply`` takes the name of an entry, blocks, and returns what it did."""
+    """The app with a fault menu. ``apply_entry`` takes an entry's name, blocks, and returns what it did."""
 
     BINDINGS: ClassVar[list[BindingType]] = [MENU]
     OWN_KEYS = (("!", MENU.tooltip),)
@@ -36,9 +36,10 @@ class DemoTui(EtcdTui):
 
     def action_faults(self) -> None:
         if self._applying:
-            self.notify(f"Wait: the lab is still at “{self._applying}”.", markup=False)
+            self.notify(f"Wait: “{self._applying}” is still in progress.", markup=False)
         else:
-            self.push_screen(MenuScreen("Break or heal the lab", ("DO", "THEN TRY"), self._entries), self._do)
+            menu = MenuScreen("Break or heal the lab", ("ACTION", "THEN TRY"), self._entries)
+            self.push_screen(menu, self._do)
 
     def _do(self, name: str | None) -> None:
         if name is not None:

@@ -13,7 +13,7 @@ from etcdtui.ui.widgets.item_list import Item
 
 @lru_cache(maxsize=128)
 def item(finding: Finding) -> Item:
-    """The fact with its symbol, then the next step. Cached, because most findings stay the same."""
+    """Return a list entry with the finding and its next step. Cached, because most findings stay the same."""
     sign, role = SEVERITY[finding.severity]
     parts = [Paragraph(((f"{sign} ", role), (clean(finding.sentence), Role.PLAIN)), 2)]
     if finding.next_step:
@@ -22,13 +22,13 @@ def item(finding: Finding) -> Item:
 
 
 def in_full(finding: Finding) -> list[Paragraph]:
-    """Including the evidence, between the fact and the next step."""
+    """Render a finding with its evidence and related alert, followed by the next step."""
     fact, *step = item(finding).paragraphs
     evidence = Paragraph((("  ", Role.PLAIN), (clean(finding.evidence, 2000), Role.MUTED)), 2)
     return [fact, *([evidence] if finding.evidence else []), *name_alert(finding), *step]
 
 
 def name_alert(finding: Finding) -> list[Paragraph]:
-    """Nothing if OpenShift has no alert for it."""
+    """Render the name of OpenShift's alert for this finding, if it has one."""
     line = (("  ", Role.PLAIN), (f"Related alert: {finding.alert}", Role.MUTED))
     return [Paragraph(line, 2)] if finding.alert else []

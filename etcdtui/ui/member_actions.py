@@ -1,4 +1,4 @@
-"""Actions on a member: the named one, by default the one that the page is about, or under the cursor."""
+"""Actions on a member. Without a name, they apply to the member of the open page or under the cursor."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from etcdtui.ui.procedure.controller import Control
 
 
 class MemberActions(BaseApp):
-    """Never block."""
+    """Actions on members. None of them blocks."""
 
     dashboard: DashboardScreen
     control: Control
@@ -54,9 +54,9 @@ class MemberActions(BaseApp):
             self.control.plan(partial(requests.lead, row.member.id))
 
     def action_maintenance(self) -> None:
-        """Answer at once where no plan is needed to know it.
+        """Plan the maintenance check, or refuse at once if the answer is already known.
 
-        A running procedure is shown instead: it may be why the node is down.
+        If a procedure is running, it is shown instead, because it may be the reason why the node is down.
         """
         from etcdtui.procedures.member.maintenance_refusal import known_refusal
 
@@ -109,7 +109,9 @@ class MemberActions(BaseApp):
             self.update_state()
 
     def examine_marked(self) -> None:
-        """Examine newly marked members: a failed one may only need a restart, which its mark then says."""
+        """Probe the marked members that are due. A failed one may only need a restart, which its verdict
+        says.
+        """
         if self.state is None:
             return
         from etcdtui.model.cluster.probe import Probe
@@ -135,7 +137,7 @@ class MemberActions(BaseApp):
         """Open the plan for the first marked member that can be replaced."""
         marks = self.state.marks if self.state is not None else ()
         if not marks:
-            self.tell(NotAllowed("No member is marked.", "Mark the failed member first: x on its row."))
+            self.tell(NotAllowed("No member is marked.", "Press x on the failed member to mark it first."))
             return
         self._plan_replacement(marks[0].member_id)
 
@@ -144,7 +146,7 @@ class MemberActions(BaseApp):
         known = self.state.marks if self.state is not None else ()
         marks = sorted(known, key=lambda mark: mark.member_id != member_id)
         if not marks:
-            return  # it is no member any more, which was said
+            return  # the member has left the cluster, and the user was already notified
 
         def tell_waiting(made: Procedure) -> Procedure:
             taken = {decided.target.id for decided in made.decided.members}
@@ -155,22 +157,26 @@ class MemberActions(BaseApp):
         self.control.plan(lambda: requests.replace(member_id, ids), then=tell_waiting)
 
     def _member(self, words: str) -> MemberHealth | None:
-        """The member with this name or ID, or the default. Shows an error if there is none."""
+        """Return the member with this name or ID, or the default member. Show an error if there is none."""
         words = words.strip()
         rows = self.state.health.members if self.state is not None else ()
         named = [r for r in rows if words and words in {r.member.label, r.member.name, r.member.hex_id}]
-        row = named[0] if len(named) == 1 else None if words else self._present_member(rows)
+        if len(named) == 1:
+            row: MemberHealth | None = named[0]
+        elif words:
+            row = None
+        else:
+            row = self._present_member(rows)
         if row is None and words:
             names = ", ".join(clean(r.member.label, 60) for r in rows)
-            self.tell(
-                NotAllowed(f"No member is called {words[:100]!r}.", f"There are: {names}." if names else "")
-            )
+            hint = f"The members are {names}." if names else ""
+            self.tell(NotAllowed(f"No member is called {words[:100]!r}.", hint))
         elif row is None:
             self.tell(NotAllowed("No member is known yet.", "Wait until the members are shown."))
         return row
 
     def _present_member(self, rows: Sequence[MemberHealth]) -> MemberHealth | None:
-        shown = getattr(self.screen, "member_id", None)  # of the page of a member
+        shown = getattr(self.screen, "member_id", None)  # only a member's page has one
         row = next((row for row in rows if row.member.id == shown), None)
         if row is None:
             self.dashboard.members.keep_cursor()

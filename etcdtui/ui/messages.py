@@ -1,4 +1,4 @@
-"""Messages about events and requests of the user."""
+"""Textual messages for events and for the user's requests."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class BackupChosen(Message):
 
 @dataclass
 class CompareWanted(Message):
-    """Compare this backup with another one, or with the present cluster if ``with_cluster``."""
+    """Compare this backup with another one, or with the live cluster if ``with_cluster`` is set."""
 
     backup: Backup
     with_cluster: bool = False
@@ -50,7 +50,7 @@ class CompareWanted(Message):
 
 @dataclass
 class FindWanted(Message):
-    """Search for an object in all local backups; without words the user is asked."""
+    """Search for an object in all local backups. If ``query`` is empty, the user is prompted for one."""
 
     words: str = ""
 
@@ -84,7 +84,7 @@ class LatencyChosen(Message):
 
 @dataclass
 class SpanChosen(Message):
-    """The graphs show the last so many seconds."""
+    """The time range of the graphs has changed to the last ``seconds``."""
 
     seconds: float
 
@@ -94,7 +94,7 @@ Chosen = MemberChosen | FindingChosen | LatencyChosen
 
 @dataclass
 class ReplaceWanted(Message):
-    """Mark this member if necessary, and open its plan, whichever others are marked."""
+    """Mark this member if necessary and open its replacement plan, even if other members are marked."""
 
     member_id: int
 

@@ -12,7 +12,7 @@ from etcdtui.ui.widgets.text_view import Lines
 
 
 class Page(BaseScreen):
-    """A title, the parts of the subclass, and the keys."""
+    """A screen with a title bar, the subclass's content, and the key footer."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -28,7 +28,7 @@ class Page(BaseScreen):
 
 
 class TextPage(Page):
-    """A page of one scrolling text."""
+    """A page whose content is one scrolling text."""
 
     AUTO_FOCUS = "#text"
 

@@ -36,7 +36,7 @@ FindFindings = Callable[[ClusterView, ClusterHealth], tuple[Finding, ...]]
 
 @dataclass(frozen=True, slots=True)
 class MenuEntry:
-    """A thing to choose by its name, with a few words on it."""
+    """An entry of a menu, with a short description."""
 
     name: str
     words: str
@@ -49,15 +49,18 @@ class ContextsPort(Protocol):
     current: str
 
     def list_entries(self) -> tuple[Sequence[MenuEntry], Sequence[str]]:
-        """The clusters, and what kept a file from being read."""
+        """Return the clusters, and the errors for files that could not be read."""
 
     def prepare(self, name: str) -> None:
-        """Raises EtcdTuiError if this cluster cannot be opened."""
+        """Check that this cluster can be opened. Raises EtcdTuiError if it cannot."""
 
 
 class ClusterPort(Protocol):
-    """One cluster. Only ``canonical_health``, ``examine``, ``profile``, ``read_audit``,
-    ``trust``, ``close``, ``measure_space``, ``objects`` and iterating over keys may block."""
+    """One cluster.
+
+    Only ``run_etcdctl_health``, ``probe_member``, ``collect_profile``, ``read_audit``, ``trust``, ``close``,
+    ``measure_space``, ``objects`` and iterating over keys may block.
+    """
 
     @property
     def name(self) -> str: ...
@@ -70,7 +73,7 @@ class ClusterPort(Protocol):
         """Start monitoring in threads; ``on_change`` is called from any of them."""
 
     def view(self) -> ClusterView:
-        """The newest view; never blocks."""
+        """Return the latest view. Never blocks."""
 
     def refresh(self) -> None:
         """Query every source now; returns at once."""
@@ -79,41 +82,41 @@ class ClusterPort(Protocol):
         """Choose the span of time that is read from Prometheus, 0 for none; returns at once."""
 
     def canonical_health(self) -> tuple[str, str, str]:
-        """Host, the command lines as typed by hand, and their raw output. Blocks."""
+        """Run etcdctl endpoint health. Return the host, the command lines and their raw output. Blocks."""
 
     def open_contents(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool], /
     ) -> AbstractContextManager[LiveKeys]:
-        """The keys of the running cluster. Blocks."""
+        """Open the keys of the live cluster for reading. Blocks."""
 
     def objects(self) -> KubernetesApi:
-        """The Kubernetes API, logged in. Blocks; raises ConfigError where none is configured."""
+        """Return a logged-in Kubernetes API client. Blocks, and raises ConfigError if none is configured."""
 
     def measure_space(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool], /
     ) -> Space:
-        """What fills the database. Blocks."""
+        """Measure what fills the database. Blocks."""
 
     def examine(self, member_id: int, hear: Callable[[Probe], None], /) -> Probe:
-        """Probe a member from every host, within 5 s; ``hear`` receives partial results. Blocks."""
+        """Probe a member from every host, within 5 s. ``on_progress`` receives partial results. Blocks."""
 
     def profile(self) -> None:
-        """Put a new profile into the view. Blocks."""
+        """Collect a new performance profile and add it to the view. Blocks."""
 
     def read_audit(self) -> None:
-        """Put the ends of the audit logs into the view. Blocks."""
+        """Read the tails of the audit logs and add them to the view. Blocks."""
 
     def command_log(self) -> Sequence[CommandRecord]:
-        """Recent commands, oldest first."""
+        """Return the recent commands, oldest first."""
 
     def unknown_host_keys(self) -> Sequence[HostKeyUnknown]:
-        """Undecided host keys."""
+        """Return the host keys that the user has not yet decided about."""
 
     def trust(self, key: HostKeyUnknown) -> None:
         """Add this key to known_hosts. May block."""
 
     def close(self) -> None:
-        """Close all connections; calls under way end. May block."""
+        """Close all connections, which ends any calls in progress. May block."""
 
 
 class EngineHandle(Protocol):
@@ -134,15 +137,15 @@ class Interrupted(Protocol):
 
     @property
     def sentence(self) -> str:
-        """For example: A backup of prod was interrupted 14 minutes ago at step 2 of 3 (take the backup)."""
+        """A summary, such as "A backup of prod was interrupted 14 minutes ago at step 2 of 3"."""
 
     @property
     def truth(self) -> str:
-        """The present state; empty if there is nothing to say."""
+        """A description of the current state, or an empty string if there is nothing to say."""
 
     @property
     def recorded(self) -> bool:
-        """Whether the state is from the record, not checked since."""
+        """Whether that state comes from the journal and has not been checked since."""
 
     @property
     def details(self) -> Sequence[str]:
@@ -168,47 +171,52 @@ class ProcedurePort(Protocol[Past]):
     """Plans and runs procedures. Every method except ``run`` may block."""
 
     def plan(self, request: PlanRequest, /) -> Procedure:
-        """Make a plan for the present view. Raises NotAllowed."""
+        """Make a plan for the current view. Raises NotAllowed."""
 
     def offer_restore(self, hear: Hear, /) -> Offer:
-        """Survey all hosts and backup locations; returns the advice and the choices. Takes up to a minute;
-        ``hear`` is called from any thread. Raises EtcdTuiError."""
+        """Survey all hosts and backup locations, and return the advice and the choices.
+
+        This takes up to a minute. ``on_progress`` is called from any thread. Raises EtcdTuiError.
+        """
 
     def keep_restore_plan(self, cluster: str, text: str, /) -> Path:
-        """Save a plan, readable only by its owner; returns the path. Raises EtcdTuiError."""
+        """Save a plan in a file that only its owner can read, and return the path. Raises EtcdTuiError."""
 
     def to_put_back(self, run_id: str = "", /) -> RunRecord | None:
-        """That run, or the newest restore that moved files and was not undone. Raises JournalError."""
+        """Return that run, or else the newest restore that moved files and was not undone.
+
+        Raises JournalError.
+        """
 
     def changed_by(self, run_id: str, /) -> Sequence[str]:
-        """The changes of a restore with undo commands, line by line."""
+        """Return the changes that a restore made and the commands that undo them, line by line."""
 
     def debts(self) -> Sequence[GuardReminder]:
-        """Reminders of a quorum guard that earlier runs left off."""
+        """Return a reminder for each earlier run that left the quorum guard off."""
 
     def compare_hashes(self) -> Comparison:
         """Compare the key hashes of all voters. Raises Unreachable."""
 
     def runs(self) -> Sequence[RunRecord]:
-        """Past runs on this cluster, newest first. Raises JournalError."""
+        """Return the past runs on this cluster, newest first. Raises JournalError."""
 
     def keep_incident(self, told: Incident, /) -> Path:
-        """Save an incident report, readable only by its owner; returns the path. Raises EtcdTuiError."""
+        """Save an incident report that only its owner can read, and return the path. Raises EtcdTuiError."""
 
     def run(self, procedure: Procedure, emit: Callable[[Event], None], /) -> EngineHandle:
-        """Start it; ``emit`` is called from any thread."""
+        """Start the procedure. ``emit`` is called from any thread."""
 
     def interrupted(self) -> Sequence[Past]:
-        """Resumable runs to ask about at the start."""
+        """Return the resumable runs to ask the user about at startup."""
 
     def unattributed(self) -> Sequence[UnclearRun]:
-        """Resumable runs under a former name that may be of this cluster or of another one."""
+        """Return resumable runs recorded under a former name, which may belong to this cluster or another."""
 
     def resume(self, run: Past, /) -> Procedure:
-        """The procedure that continues the run. Raises NotAllowed."""
+        """Return the procedure that continues the run. Raises NotAllowed."""
 
     def settled(self, run: Past, /) -> Sequence[StepChanged]:
-        """The steps that were done or skipped before the interruption. Raises EtcdTuiError."""
+        """Return the steps that were done or skipped before the interruption. Raises EtcdTuiError."""
 
     def abandon(self, run: Past, reason: str, /) -> None:
         """Abandon the run. Raises NotAllowed without a reason."""

@@ -1,4 +1,4 @@
-"""What the screen says in read-only mode, where keys that change the cluster are refused."""
+"""Messages for read-only mode, which disables the keys that change the cluster."""
 
 from __future__ import annotations
 
@@ -7,18 +7,18 @@ from etcdtui.refusals import Refusal
 from etcdtui.ui.commands import CHANGING, COMMANDS
 from etcdtui.ui.rendering.styled_text import Line, Role
 
-HOW = "Start without --read-only, and without read_only in the configuration, to do that."
+HOW = "To do that, start without --read-only and without read_only in the configuration."
 BADGE: Line = ((" ", Role.PLAIN), (" READ-ONLY ", Role.NOTICE))
 NOTICE: Line = (*BADGE, (" start without --read-only to change anything", Role.PLAIN))
 
 
 def refuses(action: str) -> bool:
-    """Whether read-only mode disables this action of the app or of a screen."""
+    """Return whether read-only mode disables this action of the app or of a screen."""
     return action.removeprefix("app.") in CHANGING
 
 
 def explain(cluster: str, action: str) -> NotAllowed:
-    """The message for an action that read-only mode disables."""
+    """Return the error for an action that read-only mode disables."""
     what = next((one.help for one in COMMANDS if one.action == action.removeprefix("app.")), "")
-    told = f" Not done: {what[:1].lower()}{what[1:]}." if what else ""
-    return NotAllowed(f"{cluster} is read-only here.{told}", HOW, code=Refusal.READ_ONLY)
+    told = f" Disabled: {what[:1].lower()}{what[1:]}." if what else ""
+    return NotAllowed(f"{cluster} is open read-only.{told}", HOW, code=Refusal.READ_ONLY)

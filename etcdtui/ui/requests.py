@@ -1,4 +1,7 @@
-"""The requests that keys make. Their modules load slowly, so the planning thread calls these functions."""
+"""Builds the plan requests for keys and commands.
+
+The procedures' modules are slow to import, so these functions are called in the planning thread.
+"""
 
 from __future__ import annotations
 

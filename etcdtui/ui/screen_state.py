@@ -15,7 +15,7 @@ from etcdtui.ui.rendering.styled_text import Line, Role
 
 @dataclass(frozen=True, slots=True)
 class Mark:
-    """A marked member with its present judgement."""
+    """A marked member with the current verdict on its removal."""
 
     member_id: int
     name: str
@@ -28,11 +28,11 @@ class Mark:
 
 @dataclass(frozen=True, slots=True)
 class ScreenState:
-    """State shown on the dashboard.
+    """The state that the dashboard shows.
 
-    ``held``: seconds since the screen was paused, or None. ``marks``: members marked for
-    replacement, with their present verdicts. ``first_look``: the first responses are missing, so
-    there are no verdict and no findings yet.
+    ``paused_seconds`` is None unless the screen is paused. ``marks`` are the members marked for replacement,
+    with their current verdicts. ``is_connecting`` means that the first responses have not arrived, so there
+    is no verdict and there are no findings yet.
     """
 
     view: ClusterView
@@ -45,7 +45,7 @@ class ScreenState:
 
     @property
     def badge(self) -> Line:
-        """For the title of each page whose numbers are paused; empty otherwise."""
+        """The PAUSED badge for page titles. It is empty unless the screen is paused."""
         return () if self.held is None else ((" ", Role.PLAIN), (f" PAUSED {age(self.held)} ", Role.NOTICE))
 
 

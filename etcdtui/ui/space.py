@@ -18,12 +18,12 @@ from etcdtui.ui.rendering.styled_text import Paragraph, Role, muted, plain
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.text_view import Lines
 
-ROWS = 10  # of each table
-WAITING = "A follower sends a snapshot, which is read here and not kept."
+ROWS = 10
+WAITING = "Reading a snapshot from a follower. The snapshot is not kept."
 
 
 class SpaceScreen(ReadingPage):
-    """Measures when it opens, and again on request only: each time a whole snapshot is sent."""
+    """Measures the database on opening, and again only on request, because that transfers a whole snapshot."""
 
     CSS_PATH = "styles/backup.tcss"
     AUTO_FOCUS = "#text"

@@ -8,7 +8,10 @@ from textual.scroll_view import ScrollView
 
 
 class QuietApp(App[None]):
-    """Ends without Textual's traceback, whose local variables may be secrets; the caller reports it."""
+    """An app that exits without Textual's traceback, whose local variables could reveal secrets.
+
+    The caller reports the error instead.
+    """
 
     @property
     def failure(self) -> Exception | None:
@@ -20,12 +23,17 @@ class QuietApp(App[None]):
 
 
 def copy_as_forwarded(key: events.Key) -> events.Key:
-    """A key to post to a widget. Unmarked, the app would take it for new input when it bubbles up."""
+    """Return a copy of a key event to post to a widget.
+
+    The copy is marked as forwarded, or the app would treat it as new input when it bubbles up.
+    """
     again = events.Key(key.key, key.character)
     again._set_forwarded()
     return again
 
 
 def refresh_scrollbars(view: ScrollView) -> None:
-    """After a change of the virtual size: Textual does it only when the widget itself is resized."""
+    """Update the scrollbars after the virtual size has changed. Textual does so only when a widget is
+    resized.
+    """
     view._refresh_scrollbars()

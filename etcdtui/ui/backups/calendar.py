@@ -20,9 +20,9 @@ LEGEND: Line = (
 def by_day(
     backups: Sequence[Backup], now: float, ours: Callable[[Backup], bool] = lambda backup: True
 ) -> tuple[Span, ...]:
-    """The best backup of each day, oldest day first. ``backups`` are sorted newest first.
+    """Return a symbol for the best backup of each day, oldest day first.
 
-    Those that are not ``ours`` do not count.
+    ``backups`` must be sorted newest first. Backups for which ``is_own`` is false are ignored.
     """
     today = datetime.fromtimestamp(now).date()
     best: dict[date, Span] = {}
@@ -41,7 +41,7 @@ def by_day(
 
 
 def row(days: Sequence[Span], width: int) -> Line:
-    """As many days as fit beside the legend."""
+    """Render as many days as fit beside the legend."""
     legend = sum(len(words) for words, _ in LEGEND)
     shown = days[-max(7, min(DAYS, width - legend - len("  30 days ") - 1)) :]
     return (f"  {len(shown)} days ", Role.MUTED), *shown, *LEGEND

@@ -1,4 +1,4 @@
-"""Dialog to choose what to compare a backup with: another local one, or the present cluster."""
+"""Dialog to choose what to compare a backup with: another local backup, or the live cluster."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from etcdtui.ui.rendering.styled_text import Role, Span
 from etcdtui.ui.widgets.dialog import Dialog, DialogScreen
 from etcdtui.ui.widgets.table import Column, Table
 
-NOW = "now"  # key of the running cluster
+NOW = "now"  # row key of the live cluster
 
 
 class OthersTable(Table[Backup | None]):
-    """Candidates; None is the running cluster."""
+    """Lists what a backup can be compared with. The row None stands for the live cluster."""
 
     def __init__(self, cluster: str) -> None:
         columns: list[Column[Backup | None]] = [
@@ -35,7 +35,7 @@ class OthersTable(Table[Backup | None]):
 
 
 class CompareWithScreen(DialogScreen[Backup | str | None]):
-    """Returns a backup, NOW for the running cluster, or None if cancelled."""
+    """Returns a backup, LIVE_CLUSTER_KEY for the live cluster, or None if the user cancels."""
 
     CSS_PATH: ClassVar[Any] = ["../styles/dialogs.tcss", "../styles/backup.tcss"]
     AUTO_FOCUS = "#others"

@@ -31,13 +31,13 @@ SIGNS = {
     What.REMOVED: ("−", "removed", Role.WARN),
 }
 CLUSTER_WIDE = "(none)"  # for resources without a namespace
-MOST_NAMED = 3  # deleted namespaces
+MOST_NAMED = 3  # deleted namespaces that the summary names
 
 T = TypeVar("T")
 
 
 class MarkedTable(Table[T]):
-    """``marked`` has the row keys of the rows with a mark."""
+    """A table whose rows can be marked. ``marked`` holds the keys of the marked rows."""
 
     marked: Set[str] = frozenset()
 
@@ -54,7 +54,7 @@ class MarkedTable(Table[T]):
 
 
 class GroupTable(MarkedTable[Group]):
-    """Number of differing objects by namespace and kind."""
+    """Shows how many objects differ, by namespace and kind."""
 
     def __init__(self) -> None:
         columns: list[Column[Group]] = [
@@ -66,7 +66,7 @@ class GroupTable(MarkedTable[Group]):
             _counted("CHANGED", lambda g: g.changed, Role.ADVICE),
             _counted("REMOVED", lambda g: g.removed, Role.WARN),
         ]
-        super().__init__(columns, id="groups", empty="Nothing differs.")
+        super().__init__(columns, id="groups", empty="No differences.")
 
     def row_key(self, row: Group) -> str:
         return "\0".join(_pair(row))
@@ -77,7 +77,7 @@ class ObjectTable(MarkedTable[Difference]):
 
     def __init__(self) -> None:
         columns: list[Column[Difference]] = [
-            Column("WHAT", _what, lambda d: d.what, least=9),
+            Column("CHANGE", _what, lambda d: d.what, least=9),
             Column("NAME", _name, lambda d: d.change.key, least=16, most=120),
             Column(
                 "BEFORE",
@@ -96,8 +96,11 @@ class ObjectTable(MarkedTable[Difference]):
 
 
 class CompareScreen(RecoveringPage):
-    """Starts the comparison when opened; without ``after``, with the cluster. Enter opens a group or an
-    object. Objects are recovered from ``before``."""
+    """Compares ``before`` with ``after``, or with the live cluster if ``after`` is None.
+
+    The comparison starts when the screen opens. Enter opens a group or an object. Objects are recovered from
+    ``before``.
+    """
 
     AUTO_FOCUS = "#groups"
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -123,16 +126,17 @@ class CompareScreen(RecoveringPage):
         super().__init__()
         self._note = note
         self._before, self._after, self._only_removed = before, after, only_removed
-        self._removed: dict[tuple[str, str], list[Difference]] = {}  # of the listed ones, by group
+        # removed objects that match the filter, by group
+        self._removed: dict[tuple[str, str], list[Difference]] = {}
         self._marked: dict[str, Difference] = {}
-        self._deleted: Sequence[str] = ()  # namespaces
+        self._deleted: Sequence[str] = ()
         self._call = call
         self._work: BackgroundTask[Differences] | None = None
         self._group: Group | None = None
         self.said = Bar(classes="said", most=6)
         self.groups, self.objects = GroupTable(), ObjectTable()
         self.filter_input = Input(
-            compact=True, placeholder="filter by a part of the key: enter keeps it, esc clears it"
+            compact=True, placeholder="filter by part of the key (Enter to keep, Esc to clear)"
         )
 
     def parts(self) -> ComposeResult:
@@ -163,7 +167,7 @@ class CompareScreen(RecoveringPage):
         return Selection(self._before, row.namespace, chosen)
 
     def _find_recoverable(self) -> Sequence[Difference]:
-        """The object under the cursor if the backup has it, or the removed objects of that group."""
+        """Return the selected object if the backup has it, or the removed objects of the selected group."""
         if self._group is None:
             return self._removed.get(_pair(self.groups.current), ()) if self.groups.current else ()
         return (self._object,) if self._object is not None and self._object.change.before else ()
@@ -263,8 +267,8 @@ class CompareScreen(RecoveringPage):
     def _nothing(self) -> str:
         words = self.filter_input.value.strip()
         if words:
-            return f"No difference contains {words!r}. esc shows all."
-        return "Nothing was removed." if self._only_removed else "Nothing differs."
+            return f"No difference matches {words!r}. Press Esc to show all."
+        return "Nothing was removed." if self._only_removed else "No differences."
 
     def _summary(self, width: int) -> list[Line]:
         work = self._work
@@ -279,19 +283,22 @@ class CompareScreen(RecoveringPage):
             spans += [(f"{sign} {grouped(counts[what])} {word}", role), (" · ", Role.MUTED)]
         lines: list[Line] = [(*spans, (f"{grouped(work.result.unchanged)} unchanged", Role.PLAIN))]
         if work.result.revision:
-            lines.append(muted(f"The cluster as of revision {grouped(work.result.revision)}, by its keys."))
+            revision = grouped(work.result.revision)
+            lines.append(muted(f"Compared with the keys of the cluster at revision {revision}."))
         if self._note:
             lines.append(muted(self._note))
         if self._only_removed:
             lines.append(
-                (("Only what was removed is listed. ", Role.MUTED), ("a", Role.KEY), (": all", Role.MUTED))
+                (
+                    ("Only removed objects are listed. Press ", Role.MUTED),
+                    ("a", Role.KEY),
+                    (" to show all.", Role.MUTED),
+                )
             )
         if self._deleted and self._group is None:
-            how = (
-                ()
-                if self.app.refuses("recover")
-                else (("  n", Role.KEY), (" on its row recovers it", Role.PLAIN))
-            )
+            how: Line = ()
+            if not self.app.refuses("recover"):
+                how = (("  Press ", Role.PLAIN), ("n", Role.KEY), (" on its row to recover it.", Role.PLAIN))
             lines.append((*_name_deleted(self._deleted), *how))
         if self._marked:
             lines.append(
@@ -302,16 +309,19 @@ class CompareScreen(RecoveringPage):
             lines.append(
                 (
                     (f"{place} · {kind}", Role.STRONG),
-                    ("  enter: the object · o: in which backups it is", Role.MUTED),
+                    ("  Enter: show the object · o: find it in backups", Role.MUTED),
                 )
             )
         return [part for line in lines for part in wrap(line, width)]
 
 
 def _name_deleted(namespaces: Sequence[str]) -> Line:
-    more = len(namespaces) - MOST_NAMED
-    names = [clean(name, 63) for name in namespaces[:MOST_NAMED]] + [f"{more} more"] * (more > 0)
-    return ((f"▲ Deleted namespace{'s' * (len(namespaces) > 1)}: {listed(names)}", Role.WARN),)
+    omitted_count = len(namespaces) - MOST_NAMED
+    names = [clean(name, 63) for name in namespaces[:MOST_NAMED]]
+    if omitted_count > 0:
+        names.append(f"{omitted_count} more")
+    noun = "namespaces" if len(namespaces) > 1 else "namespace"
+    return ((f"▲ Deleted {noun}: {listed(names)}", Role.WARN),)
 
 
 def _pair(group: Group) -> tuple[str, str]:

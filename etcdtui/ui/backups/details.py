@@ -37,12 +37,12 @@ def title(view: ClusterView, backup: Backup) -> Line:
 
 
 def paragraphs(view: ClusterView, backup: Backup) -> list[Paragraph]:
-    """Facts known without opening its files."""
+    """Render what is known about a backup without opening its files."""
     out = [*_warnings(view, backup), *_times(view, backup)]
     manifest = backup.manifest
     if manifest is not None:
         out += [*_identity(view, manifest), *_versions(view, manifest)]
-    out += [*heading("Copies", counted(len(backup.places), "place"))]
+    out += [*heading("Copies", counted(len(backup.places), "location"))]
     for copy in backup.copies:
         out += _copy(copy)
     if manifest is not None:
@@ -54,7 +54,7 @@ def paragraphs(view: ClusterView, backup: Backup) -> list[Paragraph]:
 
 
 def checks(results: Sequence[Check]) -> list[Paragraph]:
-    """One line for each check, with its details below."""
+    """Render one line for each check, with its details below it."""
     out = []
     for check in results:
         sign, role = OUTCOME[check.outcome]
@@ -69,19 +69,22 @@ def checks(results: Sequence[Check]) -> list[Paragraph]:
 
 
 def again(verification: Reverification, present: ClusterVersion) -> list[Paragraph]:
-    """Result of verifying the local copy again. ``present`` is the cluster of the view."""
+    """Render the result of verifying the local copy again. ``cluster_version`` is that of the open cluster."""
     sign, role = ("✓ ", Role.GOOD) if verification.good else ("✗ ", Role.BAD)
     sentences = [verification.snapshot.verdict]
-    sentences.append(
-        verification.resources.verdict if verification.resources else "There is no second file: no backup."
-    )
+    if verification.resources:
+        sentences.append(verification.resources.verdict)
+    else:
+        sentences.append("The resources archive is missing, so this is not a backup.")
     out = [Paragraph(((sign, role), (clean(" ".join(sentences), 1000), role)), 2)]
     if not all_passed(verification.against) and verification.against:
         advice = "Do not restore from this copy: it differs from the backup that was verified."
         out.append(Paragraph((("→ ", Role.KEY), (advice, Role.PLAIN)), 2))
     facts = verification.snapshot.facts
-    if (whose := identify(facts, RunningCluster(openshift=present))).foreign:
-        out.append(Paragraph((("✗ ", Role.BAD), (f"Never restore it here. {whose.sentence}", Role.PLAIN)), 2))
+    whose = identify(facts, RunningCluster(openshift=present))
+    if whose.foreign:
+        warning = f"Never restore it to this cluster. {whose.sentence}"
+        out.append(Paragraph((("✗ ", Role.BAD), (warning, Role.PLAIN)), 2))
     titled_facts = facts.sentences if facts is not None else ()
     return [
         *out,
@@ -91,7 +94,7 @@ def again(verification: Reverification, present: ClusterVersion) -> list[Paragra
 
 
 def rehearsed(found: Rehearsed) -> list[Paragraph]:
-    """Result of a rehearsal."""
+    """Render the result of a restore rehearsal."""
     sign, role = OUTCOME[found.outcome]
     words = f"{found.sentence} {age(found.seconds)}. {found.kept}".strip()
     out = [Paragraph(((f"{sign} ", role), (clean(words, 1000), _tone(role))), 2)]
@@ -101,7 +104,7 @@ def rehearsed(found: Rehearsed) -> list[Paragraph]:
 
 
 def inside(summary: Summary) -> list[Paragraph]:
-    """Contents by kind, by namespace, by prefix."""
+    """Render the contents of a backup by kind, by namespace and by prefix."""
     out = [titled(title, words) for title, words in summary.sentences]
     for title, tallies in summary.lists:
         out += _tallies(title, tallies)
@@ -120,11 +123,11 @@ def _tallies(title: str, tallies: Sequence[Tally]) -> Iterator[Paragraph]:
 
 
 def _verifying(view: ClusterView, backup: Backup) -> str:
-    """The key that verifies it, as a hint."""
+    """Return a hint about the key that verifies the backup, or an empty string if no key does."""
     if any(copy.place == HERE for copy in backup.copies):
-        return " v verifies it."
+        return " Press v to verify it."
     source = download_source(view, backup, from_hosts=not view.read_only)
-    return " b downloads and verifies it." if source is not None else ""
+    return " Press b to download and verify it." if source is not None else ""
 
 
 def _warnings(view: ClusterView, backup: Backup) -> Iterator[Paragraph]:
@@ -133,28 +136,28 @@ def _warnings(view: ClusterView, backup: Backup) -> Iterator[Paragraph]:
 
     before = False
     if any(copy.set.writing for copy in backup.copies):
-        yield warn("It is being written now: not a backup yet.")
+        yield warn("This backup is still being written and cannot be used yet.")
     elif not backup.complete:
-        yield warn("This is not a backup: a restore needs both files, whole.", Role.BAD)
+        yield warn("This backup is incomplete: a restore needs both files in full.", Role.BAD)
     elif not backup.proven:
         yield warn(f"Not verified: only names and sizes were checked.{_verifying(view, backup)}")
     else:
         before = True
     if foreign_to(view, backup):
-        yield warn(f"It is of another cluster than {clean(view.name, 60)}: never restore it here.", Role.BAD)
+        yield warn(f"It belongs to another cluster. Never restore it to {clean(view.name, 60)}.", Role.BAD)
     if backup.database_copy:
         yield warn(f"It is a copy of etcd's database file: {UNPROVEN}.")
     elif backup.pre_restore:
-        yield warn("A restore took it of the state before, without checking the operators.", Role.PLAIN)
+        yield warn("It was taken just before a restore, without checking the operators.", Role.PLAIN)
     elif backup.dirty:
         yield warn("The script marked it as possibly dirty: pods were changing while it was taken.")
     if backup.complete and all(copy.place.on_cluster for copy in backup.copies):
-        yield warn("It is only on the cluster, and is lost with it.")
+        yield warn("It is stored only on the cluster and would be lost with it.")
     elif before and not backup.off_cluster:
-        yield warn("No copy off the cluster is verified.")
+        yield warn("No off-cluster copy has been verified.")
     taken = backup.taken
     if taken is not None and view.now - taken > view.max_backup_age:
-        yield warn(f"It is older than the {age(view.max_backup_age)} that the rule allows the last one.")
+        yield warn(f"It is older than {age(view.max_backup_age)}, the limit for the latest backup.")
     for copy in backup.copies:
         if copy.trouble:
             yield warn(clean(copy.trouble), Role.BAD)
@@ -163,9 +166,9 @@ def _warnings(view: ClusterView, backup: Backup) -> Iterator[Paragraph]:
 def _times(view: ClusterView, backup: Backup) -> Iterator[Paragraph]:
     taken, told = backup.taken, backup.manifest
     old = backup.age(view.now)
-    ago = f"{age(old)} ago" if old is not None else "in the future by the clock of this machine"
+    ago = f"{age(old)} ago" if old is not None else "in the future according to this machine's clock"
     moment = clean(backup.stamp, 40) if taken is None else f"{_clock(taken)}, {ago}"
-    guessed = "" if backup.moment is None or backup.moment.sure else ", by its name alone"
+    guessed = "" if backup.moment is None or backup.moment.sure else ", judging by its name"
     yield titled("Taken", moment + guessed)
     if told is not None:
         by = " as ".join(dict.fromkeys(clean(word, 60) for word in (told.member, told.host) if word))
@@ -181,7 +184,7 @@ def _identity(view: ClusterView, manifest: Manifest) -> Iterator[Paragraph]:
         gap = behind(manifest.revision, max(live)) if live else "The live revision is not known."
         yield titled("", gap, Role.MUTED)
     yield titled("Identity", clean(whose.sentence, 1000), Role.PLAIN if whose.foreign is False else Role.WARN)
-    names = f"called {clean(manifest.cluster, 60)} then" if manifest.cluster else ""
+    names = f"named {clean(manifest.cluster, 60)} at the time" if manifest.cluster else ""
     ids = [f"etcd {manifest.cluster_id}" if manifest.cluster_id else "", clean(manifest.openshift_id, 60)]
     yield titled("", ", ".join(word for word in (names, *ids) if word), Role.MUTED)
 
@@ -214,7 +217,7 @@ def _copy(copy: BackupCopy) -> Iterator[Paragraph]:
     yield titled("", clean(copy.set.directory, 1000), Role.MUTED)
     for file in copy.set.files:
         mode = f"  mode {file.mode:o}" if copy.place.kind is not LocationKind.STORE else ""
-        open_ = "  ▲ others may read it" if mode and file.mode & 0o077 else ""
+        open_ = "  ▲ readable by others" if mode and file.mode & 0o077 else ""
         yield titled(
             "", f"{clean(copy.stored_name(file), 200)}  {size(file.size)}{mode}{open_}", _open_role(open_)
         )

@@ -20,13 +20,13 @@ from etcdtui.ui.read_only import HOW
 if TYPE_CHECKING:
     from etcdtui.model.backups.diff import Differences
 
-RESTORED = "A restore brings back what is removed here, and takes away what was added or changed since."
-OLDER = "Deleted before this backup? :recover NAMESPACE looks in older ones too."
-DOWNLOAD = "Download one first: :backups, enter, b."
+RESTORED = "A restore brings back the removed objects and discards what was added or changed since."
+OLDER = "Deleted before this backup? :recover NAMESPACE also searches older backups."
+DOWNLOAD = "Download one first: open it from :backups, then press b."
 
 
 class BackupActions(BaseApp):
-    """Never block: the screens use their own threads."""
+    """Actions on backups. None of them blocks, because the screens read backups in their own threads."""
 
     @on(BackupChosen)
     def _open_backup(self, event: BackupChosen) -> None:
@@ -36,24 +36,24 @@ class BackupActions(BaseApp):
             self.push_screen(BackupScreen(event.backup, self.state))
 
     def action_bring(self, stamp: str, host: str) -> None:
-        """Copy the backup with this stamp from this host."""
+        """Plan the download of the backup with this stamp from a host."""
         self.control.plan(lambda: requests.bring(stamp, host))
 
     def action_fetch(self, stamp: str, store: str) -> None:
-        """Download the backup with this stamp from this store."""
+        """Plan the download of the backup with this stamp from a store."""
         self.control.plan(lambda: requests.fetch(stamp, store))
 
     @on(CompareWanted)
     def _compare_wanted(self, event: CompareWanted) -> None:
-        """Ask what to compare with, unless it is the running cluster; then compare."""
+        """Open a comparison, first asking what to compare with unless the event names the live cluster."""
         from etcdtui.procedures.backup.inspect import copy_here
         from etcdtui.ui.backups.choose_other import CompareWithScreen
 
         backup = event.backup
         if copy_here(backup) is None:
-            words = f"The backup {when(backup)} is not on this machine: it cannot be compared."
+            words = f"Cannot compare the backup {when(backup)}: it is not on this machine."
             source = download_source(self.cluster.view(), backup, from_hosts=not self.cluster.read_only)
-            self.tell(NotAllowed(words, "Download it first: enter, then b." if source else HOW))
+            self.tell(NotAllowed(words, "Press Enter, then b, to download it first." if source else HOW))
             return
         if event.with_cluster:
             self._compare_with_cluster(backup, RESTORED)
@@ -63,7 +63,8 @@ class BackupActions(BaseApp):
 
         def chosen(other: Backup | str | None) -> None:
             if isinstance(other, Backup):
-                self._compare(*sorted((backup, other), key=lambda b: (b.taken or 0.0, b.stamp)))
+                older, newer = sorted((backup, other), key=lambda item: (item.taken or 0.0, item.stamp))
+                self._compare(older, newer)
             elif other is not None:
                 self._compare_with_cluster(backup)
 

@@ -1,4 +1,4 @@
-"""One object of a backup: its YAML, and its difference from the cluster's or from another backup's."""
+"""Page for one object of a backup: its YAML, and how it differs from the cluster or another backup."""
 
 from __future__ import annotations
 
@@ -27,8 +27,11 @@ from etcdtui.ui.widgets.clipboard import copy_text
 
 
 class ObjectScreen(RecoveringPage, TextPage):
-    """Shows the object of ``before``, or of ``after`` if only that has it. Without ``after`` the cluster
-    takes its place. Texts are made in a thread: an object may have megabytes."""
+    """Shows the object from ``before``, or from ``after`` if only that backup has it.
+
+    If ``after`` is None, the live cluster is used instead. The text is built in a thread, because an object
+    can be several megabytes large.
+    """
 
     BINDINGS: ClassVar[list[BindingType]] = [
         *keys.OBJECT,
@@ -82,7 +85,9 @@ class ObjectScreen(RecoveringPage, TextPage):
 
     def action_copy(self) -> None:
         text = self._text or ObjectText()
-        secrets = (", with its secrets" if self._revealed else ", masked") if text.secret else ""
+        secrets = ""
+        if text.secret:
+            secrets = ", with its secrets" if self._revealed else ", masked"
         copy_text(self, text.whole, f"The {'difference' if text.is_difference else 'object'}{secrets}.")
 
     def _begin(self) -> None:
@@ -91,7 +96,7 @@ class ObjectScreen(RecoveringPage, TextPage):
         self.show()
 
     def _describe(self, difference: bool, revealed: bool, look: ReadProgress) -> ObjectText:
-        """Runs in a thread."""
+        """Read the object and build its text. Runs in a thread."""
         before = self._read_backup(self._before, look)
         if before.body is not None and not difference:
             return describe_object(before, revealed=revealed)
@@ -112,7 +117,7 @@ class ObjectScreen(RecoveringPage, TextPage):
         try:
             api = self._cluster.objects()
             example = before.body or find_example(self._before, self._key, look)
-            look.at("it in the cluster")
+            look.at("the object from the cluster")
             return Version("the cluster", read_live(api, self._key, example))
         except Cancelled:
             raise

@@ -1,4 +1,4 @@
-"""Texts of an object's page. Secret values are masked unless ``revealed``, also in what is copied."""
+"""Text for an object's page. Secret values are masked unless ``revealed`` is set, also in copied text."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted, plain
 MOST_LINES: Final = 3000
 MOST_CHARACTERS: Final = 100_000
 LONGEST_LINE: Final = 2000
-DEEPEST_INDENT: Final = 30  # of a wrapped line
+DEEPEST_INDENT: Final = 30
 MOST_FIELDS: Final = 4
 CHANGED: Final = " (changed)"
 _ROLES: Final = {
@@ -30,7 +30,7 @@ Body = dict[str, Any]
 
 @dataclass(frozen=True, slots=True)
 class Version:
-    """An object in one place. Without ``body`` and ``problem``, that place has no such object."""
+    """An object as one backup or the cluster holds it. With neither ``body`` nor ``problem``, it is absent."""
 
     place: str
     body: Body | None = None
@@ -40,7 +40,7 @@ class Version:
 
 @dataclass(frozen=True, slots=True)
 class ObjectText:
-    """``source`` follows the title. ``whole`` is for the clipboard. ``secret``: there are values to mask."""
+    """The text of an object's page. ``source`` follows the title, and ``full_text`` is for the clipboard."""
 
     source: Line = ()
     notes: Sequence[Line] = ()
@@ -51,7 +51,7 @@ class ObjectText:
 
 
 def describe_object(shown: Version, *others: Version, revealed: bool) -> ObjectText:
-    """The YAML of ``shown``; of the others only why they have no body."""
+    """Return the YAML of ``version``. For the other versions, only explain what is missing."""
     notes = list(_explain_gaps(*others, shown))
     if shown.body is None:
         return ObjectText(notes=notes)
@@ -65,7 +65,7 @@ def describe_object(shown: Version, *others: Version, revealed: bool) -> ObjectT
 
 
 def describe_difference(before: Version, after: Version, *, revealed: bool) -> ObjectText:
-    """Both have a body. What the server notes down about every write is left out."""
+    """Return the diff of two versions that both have a body, without metadata that changes on every write."""
     old, new = (_drop_metadata(one.body or {}, "managedFields", "resourceVersion") for one in (before, after))
     old_masked, new_masked = mask_secrets(old), mask_secrets(new)
     secret = (old_masked, new_masked) != (old, new)
@@ -89,7 +89,10 @@ def _drop_metadata(body: Body, *names: str) -> Body:
 
 
 def _flag_changes(masked: Any, old_masked: Any, new: Any, old: Any) -> Any:
-    """``masked``, with a word behind each mask that hides a change. A digest would betray short secrets."""
+    """Return ``masked`` with "(changed)" after each mask that hides a changed value.
+
+    A digest of the value is not used, because it would give away short secrets.
+    """
     if new == old or masked == new:
         return masked
     values = (masked, old_masked, new, old)
@@ -105,12 +108,15 @@ def _flag_changes(masked: Any, old_masked: Any, new: Any, old: Any) -> Any:
 def _explain_gaps(*versions: Version) -> Iterator[Line]:
     for one in versions:
         if one.problem:
-            yield ("✗ ", Role.BAD), (f"Cannot read it in {one.place}. {clean(one.problem, 300)}", Role.PLAIN)
+            message = f"Cannot read it from {one.place}. {clean(one.problem, 300)}"
+            yield ("✗ ", Role.BAD), (message, Role.PLAIN)
         elif one.body is None:
             yield ((f"▲ It does not exist in {one.place}.", Role.WARN),)
         if one.unknown:
-            more = len(one.unknown) - MOST_FIELDS
-            names = [clean(name, 60) for name in one.unknown[:MOST_FIELDS]] + [f"{more} more"] * (more > 0)
+            omitted_count = len(one.unknown) - MOST_FIELDS
+            names = [clean(name, 60) for name in one.unknown[:MOST_FIELDS]]
+            if omitted_count > 0:
+                names.append(f"{omitted_count} more")
             yield ((f"▲ Unknown fields in {one.place}, not shown: {listed(names)}", Role.WARN),)
 
 
@@ -118,17 +124,20 @@ def _note_secrets(secret: bool, revealed: bool) -> list[Line]:
     if not secret:
         return []
     if revealed:
-        return [(("▲ Secret values are shown. ", Role.WARN), ("s", Role.KEY), (" masks them.", Role.MUTED))]
-    return [(("Secret values are masked. ", Role.MUTED), ("s", Role.KEY), (" shows them.", Role.MUTED))]
+        warning = ("▲ Secret values are shown. ", Role.WARN)
+        return [(warning, ("Press ", Role.MUTED), ("s", Role.KEY), (" to mask them.", Role.MUTED))]
+    note = ("Secret values are masked. Press ", Role.MUTED)
+    return [(note, ("s", Role.KEY), (" to show them.", Role.MUTED))]
 
 
 def _lay_out(lines: Sequence[tuple[str, Role]]) -> tuple[list[Paragraph], list[Line]]:
-    """The paragraphs within the limits, and a note if something is left out."""
+    """Return the paragraphs that fit within the limits, and a note if anything was left out."""
     paragraphs: list[Paragraph] = []
     room = MOST_CHARACTERS
     for text, role in lines[:MOST_LINES]:
         shown = clean(text, LONGEST_LINE)
-        if (room := room - len(shown)) < 0:
+        room -= len(shown)
+        if room < 0:
             break
         indent = len(shown) - len(shown.lstrip("+- ")) + 2
         paragraphs.append(Paragraph(((shown, role),), min(indent, DEEPEST_INDENT)))
@@ -138,4 +147,4 @@ def _lay_out(lines: Sequence[tuple[str, Role]]) -> tuple[list[Paragraph], list[L
         cut = "Long lines are shortened. "
     else:
         return paragraphs, []
-    return paragraphs, [((cut, Role.MUTED), ("y", Role.KEY), (" copies all.", Role.MUTED))]
+    return paragraphs, [((f"{cut}Press ", Role.MUTED), ("y", Role.KEY), (" to copy everything.", Role.MUTED))]

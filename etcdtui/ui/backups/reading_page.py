@@ -20,7 +20,7 @@ EVERY = 0.25  # seconds between updates of the progress
 
 
 class BackgroundTask(Generic[T]):
-    """Starts at once. ``moved`` is called on the event loop when it has ended."""
+    """A call that starts at once in a thread. ``on_finished`` is called on the event loop when it ends."""
 
     def __init__(
         self,
@@ -47,7 +47,7 @@ class BackgroundTask(Generic[T]):
         self.look.stop()
 
     def line(self) -> Line:
-        """Progress line; empty after the end."""
+        """Render the progress line, which is empty once the task has finished."""
         if not self.running:
             return ()
         look, seconds = self.look, age(self._clock() - self._began)
@@ -58,15 +58,15 @@ class BackgroundTask(Generic[T]):
             ("◌ ", Role.ADVICE),
             (f"{self._doing} {clean(look.what, 120) or '…'}{far} · {seconds} · ", Role.PLAIN),
             ("x", Role.KEY),
-            (" stops it", Role.PLAIN),
+            (" to stop", Role.PLAIN),
         )
 
     def trouble(self) -> list[Paragraph]:
-        """Why there is no result; empty while there may be one."""
+        """Explain why there is no result. Return nothing unless the task failed or was cancelled."""
         if self.error is None:
             return []
         if self.stopped:
-            return [Paragraph((("– ", Role.MUTED), ("Stopped before it was done.", Role.MUTED)), 2)]
+            return [Paragraph((("– ", Role.MUTED), ("Stopped before it finished.", Role.MUTED)), 2)]
         return failure(self.error.message, self.error.hint)
 
     def _done(self, result: T) -> None:
@@ -83,7 +83,10 @@ class BackgroundTask(Generic[T]):
 
 
 class ReadingPage(Page):
-    """Shows the progress of its tasks; x, or leaving, stops them. Subclasses place ``progress``."""
+    """A page that shows the progress of its background tasks, and stops them on x or when it closes.
+
+    Subclasses include ``progress_bar`` in their layout.
+    """
 
     CSS_PATH = "../styles/backup.tcss"
 

@@ -18,7 +18,9 @@ from etcdtui.ui.widgets.table import Table
 
 @dataclass(frozen=True, slots=True)
 class Selection:
-    """What the user points at. ``keys``: the objects of ``backup`` among it; ``namespace`` may be empty."""
+    """What the user has selected. ``keys`` are those of the objects in ``backup``; ``namespace`` may be
+    empty.
+    """
 
     backup: Backup
     namespace: str
@@ -26,7 +28,7 @@ class Selection:
 
 
 class RecoveringPage(ReadingPage):
-    """A key is offered only while there is something that it can recover."""
+    """A page that offers each recovery key only while there is something for it to recover."""
 
     def find_selection(self) -> Selection | None:
         raise NotImplementedError

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 
 class BackupScreen(ReadingPage, TextPage):
-    """Follows the backup through every update. If it disappears, the last state stays, and says so."""
+    """Shows a backup and keeps it up to date. If the backup disappears, its last state stays with a note."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
         *keys.BACKUP,
@@ -49,7 +49,7 @@ class BackupScreen(ReadingPage, TextPage):
         super().__init__()
         self.backup = backup
         self._state = state
-        self._listed: bool | None = None  # None: not seen in any list yet
+        self._listed: bool | None = None  # None until it has appeared in a listing
         self._contents: BackgroundTask[Summary] | None = None
         self._again: BackgroundTask[Reverification] | None = None
         self._rehearsed: BackgroundTask[Rehearsed] | None = None
@@ -70,35 +70,36 @@ class BackupScreen(ReadingPage, TextPage):
         self.show()
 
     def _look_inside(self) -> None:
-        """Read the contents once a local copy exists, which may have arrived a moment ago."""
+        """Start reading the contents as soon as there is a local copy, which may only just have arrived."""
         if self._contents is None and copy_here(self.backup) is not None:
             self._contents = self.read(partial(contents, self.backup), "contents")
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         if action == "rehearse":
             return copy_here(self.backup) is not None
-        if action == "bring":
+        if action == "download":
             return self._to_bring() is not None
         return super().check_action(action, parameters)
 
     async def action_bring(self) -> None:
         copy = self._to_bring()
         if copy is not None:
-            action = "bring" if copy.place.is_host else "fetch"
+            action = "download" if copy.place.is_host else "fetch"
             await self.app.run_action(("app", action, (copy.set.stamp, copy.place.name)))
 
     def _to_bring(self) -> BackupCopy | None:
-        """A complete copy elsewhere, if there is no local one."""
+        """Return a complete remote copy to download, or None if there is a local copy or no such copy."""
         if copy_here(self.backup) is not None:
             return None
         return download_source(self._state.view, self.backup, from_hosts=not self._state.read_only)
 
     def action_prove(self) -> None:
         if copy_here(self.backup) is None:
-            words = "The backup is not on this machine: it cannot be verified here."
+            words = "Cannot verify the backup: it is not on this machine."
             self.app.tell(NotAllowed(words, "Download it first."))
         elif self._again is None or not self._again.running:
-            self._again = self.read(partial(prove_again, self.backup, view=self._state.view), "proof")
+            verify = partial(prove_again, self.backup, view=self._state.view)
+            self._again = self.read(verify, "verification")
             self.show()
             self.body.scroll_home(animate=False)
 
@@ -119,6 +120,7 @@ class BackupScreen(ReadingPage, TextPage):
         gone: Line = (("  no longer listed", Role.WARN),) if self._listed is False else ()
         self.title_bar.set_line((*backup_text.title(view, self.backup), *gone, *self._state.badge))
         parts = backup_text.paragraphs(view, self.backup)
+        # The results of a rehearsal or verification come first, because they are the latest information.
         self.body.set_paragraphs([*self._rehearsal(), *self._proof(), *parts, *self._inside()])
 
     def _rehearsal(self) -> list[Paragraph]:
@@ -126,27 +128,26 @@ class BackupScreen(ReadingPage, TextPage):
         if work is None:
             return []
         said = backup_text.rehearsed(work.result) if work.result else work.trouble()
-        now = "being restored" if work.running else "the copy here, in a throw-away etcd on this machine"
-        return [*heading("Rehearsed", now)[1:], *said, Paragraph(())]
+        now = "restoring" if work.running else "the local copy, in a temporary etcd on this machine"
+        return [*heading("Rehearsal", now)[1:], *said, Paragraph(())]
 
     def _proof(self) -> list[Paragraph]:
-        """The new result comes first, because it is the latest information."""
+        """Render the result of a verification that was started on this page, if there is one."""
         work = self._again
         if work is None:
             return []
         said = backup_text.again(work.result, self._state.view.openshift) if work.result else work.trouble()
-        head = heading(
-            "Verified here", "being read" if work.running else "every byte of the copy on this machine"
-        )[1:]
+        note = "reading" if work.running else "every byte of the copy on this machine"
+        head = heading("Verification", note)[1:]
         return [*head, *said, Paragraph(())]
 
     def _inside(self) -> list[Paragraph]:
         work = self._contents
         if work is None:
             return [
-                *heading("What is in it"),
+                *heading("Contents"),
                 Paragraph(muted("No readable copy is on this machine.")),
             ]
         if work.result is not None:
-            return [*heading("What is in it", "the copy here, by its keys"), *backup_text.inside(work.result)]
-        return [*heading("What is in it", "being read" if work.running else ""), *work.trouble()]
+            return [*heading("Contents", "the keys in the local copy"), *backup_text.inside(work.result)]
+        return [*heading("Contents", "reading" if work.running else ""), *work.trouble()]

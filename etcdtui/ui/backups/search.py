@@ -26,13 +26,15 @@ from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.table import Column, Table
 
-HOW = "A kind and a name (deployment prod/web, ns prod, node master-0), or a whole key that begins with /"
+HOW = "Type a kind and a name (deployment prod/web, ns prod, node NAME), or a full key that starts with /"
 
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """One match, or a backup's status; a backup may have several rows.
-    ``revision`` is None and ``key`` empty without a match."""
+    """One match in a backup, or the status of a backup without matches.
+
+    A backup can have several rows. In a status row, ``revision`` is None and ``key`` is empty.
+    """
 
     backup: Backup
     number: int
@@ -56,7 +58,7 @@ class FoundTable(Table[Row]):
 
 
 class SearchScreen(RecoveringPage):
-    """Searches at once if opened with words, and whenever words are entered. Enter shows an object."""
+    """Searches the local backups for a query, given on opening or typed later. Enter shows the object."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
         *keys.RECOVER,
@@ -75,7 +77,7 @@ class SearchScreen(RecoveringPage):
         self._words = words.strip()
         self._work: BackgroundTask[None] | None = None
         self._told: dict[str, SearchResult] = {}  # filled by the search thread; replaced for every search
-        self._pointed = False  # whether the cursor was put on the newest match
+        self._pointed = False  # whether the cursor has been moved to the newest match
         self.said = Bar(classes="said", most=4)
         self.asked = Input(self._words, compact=True, placeholder="deployment prod/web")
         self.table = FoundTable()
@@ -128,20 +130,22 @@ class SearchScreen(RecoveringPage):
         self.show_progress()
 
     def _look(self, words: str, told: dict[str, SearchResult], look: ReadProgress) -> None:
-        """Runs in the search thread and stores each result for the screen."""
+        """Search the local backups and store each result for the screen. Runs in the search thread."""
         search(self._here, words, look, lambda found: told.update({key_of(found.backup): found}))
 
     def show_progress(self) -> None:
-        """Of the last search alone, with its results so far."""
+        """Show the progress of the latest search only, and its results so far."""
         self.progress.set_line(self._work.line() if self._work else ())
         if self.reading:
             self.show()
 
     def show(self) -> None:
-        self.table.set_rows(rows := [row for backup in self._backups for row in self._rows(backup)])
-        if not self._pointed and (first := next((row for row in rows if row.key), None)):
+        rows = [row for backup in self._backups for row in self._rows(backup)]
+        self.table.set_rows(rows)
+        if not self._pointed and (first_match := next((row for row in rows if row.key), None)):
             self._pointed = True
-            self.table.action_step(self.table.keys.index(self.table.row_key(first)) - self.table.cursor)
+            match_index = self.table.keys.index(self.table.row_key(first_match))
+            self.table.action_step(match_index - self.table.cursor)
         self.said.set_lines(self._summary())
 
     def _rows(self, backup: Backup) -> list[Row]:
@@ -154,7 +158,7 @@ class SearchScreen(RecoveringPage):
         if result.trouble:
             return [Row(backup, 0, f"✗ {clean(result.trouble)}", Role.BAD)]
         if not result.entries:
-            return [Row(backup, 0, "– not in it", Role.WARN)]
+            return [Row(backup, 0, "– not found", Role.WARN)]
         return [
             Row(backup, number, f"✓ {clean(entry.text)}", Role.PLAIN, entry.revision[0], entry.text)
             for number, entry in enumerate(result.entries)
@@ -164,7 +168,7 @@ class SearchScreen(RecoveringPage):
         told = list(self._told.values())
         inside = sum(1 for found in told if found.entries)
         away = len(self._backups) - len(self._here)
-        words = f"{clean(self._words, 200)}: in {inside} of {counted(len(told), 'backup')} searched"
+        words = f"{clean(self._words, 200)}: found in {inside} of {counted(len(told), 'backup')} searched"
         lines: list[Line] = [plain(words + (f"; {away} not on this machine, not searched." if away else "."))]
         if self._work is not None and not self._work.running:
             lines += [p.line for p in self._work.trouble()]

@@ -1,4 +1,4 @@
-"""Symbols and words for backups. A symbol always stands beside a word."""
+"""Symbols and labels for backups. A symbol is always shown next to a word."""
 
 from __future__ import annotations
 
@@ -25,14 +25,16 @@ _LACKING = {
 
 
 def key_of(backup: Backup) -> str:
-    """Row key, stable while the first copy stays in its place."""
+    """Return a row key that stays the same as long as the backup's first copy does not move."""
     first = backup.copies[0]
     parts = (backup.stamp, "dirty" if backup.dirty else "", first.place.kind, first.place.name)
     return "\0".join((*parts, first.set.directory))
 
 
 def same_backup(one: Backup, other: Backup) -> bool:
-    """Whether ``other`` is a newer state of ``one``: copies may come and go, one in common is enough."""
+    """Return whether ``other`` is a later state of ``backup``. Copies come and go, so one shared copy is
+    enough.
+    """
     if (one.stamp, one.dirty) != (other.stamp, other.dirty):
         return False
     return bool(_homes(one) & _homes(other))
@@ -43,13 +45,13 @@ def _homes(backup: Backup) -> set[tuple[str, str, str]]:
 
 
 def when(backup: Backup) -> str:
-    """For example 2026-11-23 02:00, in local time; file names use the host's time."""
+    """Format the backup's time as 2026-11-23 02:00, in local time. File names use the host's time instead."""
     taken = backup.taken
     return clean(backup.stamp, 20) if taken is None else f"{datetime.fromtimestamp(taken):%Y-%m-%d %H:%M}"
 
 
 def verdict(backup: Backup, foreign: bool | None) -> Span:
-    """Whether the backup is usable; a problem takes precedence."""
+    """Return a label that says whether the backup is usable. Problems take precedence."""
     if not backup.complete:
         return _incomplete(backup.copies[0])
     if foreign:
@@ -72,7 +74,7 @@ def _incomplete(copy: BackupCopy) -> Span:
 
 
 def unproven(backup: Backup) -> Span:
-    """Why a complete backup is not verified."""
+    """Return a label that says why a complete backup does not count as verified."""
     manifest = backup.manifest
     if manifest is not None and not manifest.good:
         failed = [check.name for check in manifest.checks if check.outcome is Outcome.FAILED]
@@ -80,14 +82,14 @@ def unproven(backup: Backup) -> Span:
     if any(copy.trouble for copy in backup.copies):
         return "✗ manifest", Role.BAD
     if any(copy.manifest is not None and not copy.fits for copy in backup.copies):
-        return "✗ other files", Role.BAD
+        return "✗ files differ", Role.BAD
     if any(copy.unread for copy in backup.copies):
         return "– not read yet", Role.MUTED
     return "– not verified", Role.WARN
 
 
 def copy_state(copy: BackupCopy) -> Span:
-    """The state of a single copy."""
+    """Return a label for the state of a single copy."""
     if not copy.complete:
         return _incomplete(copy)
     if copy.proven:
@@ -96,7 +98,7 @@ def copy_state(copy: BackupCopy) -> Span:
 
 
 def where(backup: Backup, name: Callable[[BackupCopy], str]) -> Span:
-    """Locations of the copies; a warning if all would be lost with the cluster."""
+    """List the locations of the copies, as a warning if all of them would be lost with the cluster."""
     places = " ".join(dict.fromkeys(name(copy) for copy in backup.copies))
     if backup.complete and all(copy.place.on_cluster for copy in backup.copies):
         return f"▲ only {places}", Role.WARN
@@ -104,5 +106,5 @@ def where(backup: Backup, name: Callable[[BackupCopy], str]) -> Span:
 
 
 def found_again(backup: Backup, known: Iterable[Backup]) -> Backup | None:
-    """The present state of a backup in a new list."""
+    """Return the current state of ``backup`` from a new listing, or None if it is gone."""
     return next((other for other in known if same_backup(backup, other)), None)

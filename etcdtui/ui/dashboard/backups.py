@@ -30,7 +30,7 @@ from etcdtui.ui.widgets.table import OPTIONAL, Column, Table
 
 @dataclass(frozen=True, slots=True)
 class Unlisted:
-    """A location that cannot be listed now, with a row across the full width."""
+    """A location whose backups cannot be listed at the moment. Its row spans the full width."""
 
     place: str
     words: str
@@ -38,12 +38,12 @@ class Unlisted:
 
 
 Row = Backup | Unlisted
-CALENDAR = 4  # lines besides two rows that are required to show the calendar
-RECENT = 40  # newest backups, whose age may be in minutes: that of others changes hourly
+CALENDAR = 4  # spare lines, beyond two rows, needed to show the calendar
+RECENT = 40  # the newest backups may show their age in minutes; other ages change hourly
 
 
 class BackupsPane(Table[Row]):
-    """Locations that cannot be listed, then all backups, newest first."""
+    """Shows the locations that cannot be listed, then all backups, newest first."""
 
     BINDINGS: ClassVar[list[BindingType]] = list(keys.BACKUPS)
 
@@ -56,15 +56,16 @@ class BackupsPane(Table[Row]):
             Column("VERIFIED", _of(self._verdict), _by(lambda b: self._verdict(b)[0], ""), least=9, most=18),
             Column("WHERE", _of(lambda b: where(b, self._place)), least=8, most=120),
         ]
-        super().__init__(columns, id="backups", classes="pane", empty="No host has been asked yet.")
+        super().__init__(columns, id="backups", classes="pane", empty="No host has been queried yet.")
         self.border_title = "3 Backups"
         self._known: tuple[Backup, ...] = ()
         self._unlisted: tuple[Unlisted, ...] = ()
         self._days: tuple[Span, ...] = ()  # the best backup of each day
-        self._marks: tuple[object, ...] = ()  # inputs of the cells other than the backup itself
+        # What the cells depend on, apart from the backup itself
+        self._marks: tuple[object, ...] = ()
         self._short: dict[str, str] = {}
-        self._old: dict[str, str] = {}  # by host: age of an outdated file list
-        self._now = self._limit = 0.0  # present time, and the time before which a backup counts as too old
+        self._old: dict[str, str] = {}  # the age of each host's listing, if it is stale
+        self._now = self._limit = 0.0
         self._cluster = RunningCluster()
 
     @property
@@ -73,7 +74,7 @@ class BackupsPane(Table[Row]):
         return sum(isinstance(row, Backup) for row in self._shown), len(self._known)
 
     def show(self, view: ClusterView) -> None:
-        """Reformat rows only for new backups and changed ages, because thousands of rows are expensive."""
+        """Update the table. Rows are reformatted only if backups or ages changed, as there can be thousands."""
         known, unlisted = view.known_backups, tuple(_unlisted(view))
         self._mark(view, known)
         if known is self._known and unlisted == self._unlisted and self._all:
@@ -112,7 +113,12 @@ class BackupsPane(Table[Row]):
         if old is None:
             return "–", Role.MUTED
         hours, minutes = int(old) // 3600, int(old) // 60
-        words = f"{minutes} min" if not hours else f"{hours} h" if hours < 48 else f"{hours // 24} d"
+        if not hours:
+            words = f"{minutes} min"
+        elif hours < 48:
+            words = f"{hours} h"
+        else:
+            words = f"{hours // 24} d"
         return (f"{words}, old", Role.MUTED) if self._too_old(backup) else (words, Role.PLAIN)
 
     def _too_old(self, backup: Backup) -> bool:
@@ -161,12 +167,12 @@ class BackupsPane(Table[Row]):
 
 
 def _of(cell: Callable[[Backup], Span]) -> Callable[[Row], Span]:
-    """A cell for backups only; other rows are empty."""
+    """Wrap a cell formatter so that rows other than backups get an empty cell."""
     return lambda row: cell(row) if isinstance(row, Backup) else ("", Role.PLAIN)
 
 
 def _by(order: Callable[[Backup], Any], first: Any = -1.0) -> Callable[[Row], Any]:
-    """A sort key that keeps locations without a list together."""
+    """Wrap a sort key so that the unavailable locations stay together."""
     return lambda row: order(row) if isinstance(row, Backup) else first
 
 
@@ -175,8 +181,10 @@ def _revision(backup: Backup) -> Span:
 
 
 def _unlisted(view: ClusterView) -> Iterator[Unlisted]:
-    """Hosts, then stores and this machine. Texts contain the start time, not a
-    duration, so that rows stay unchanged."""
+    """Yield the locations that cannot be listed: hosts first, then stores and this machine.
+
+    The messages give a start time instead of a duration, so that the rows do not keep changing.
+    """
     for host in view.hosts:
         if host.facts.problem is not None:
             yield _cannot(clean(host.name, 60), host.facts, host.facts.problem)
@@ -184,7 +192,8 @@ def _unlisted(view: ClusterView) -> Iterator[Unlisted]:
         place = clean(seen.place.label, 60)
         place = f"“{place}”" if seen.place.kind is LocationKind.STORE else place
         if seen.place.is_host:
-            continue  # its manifests; problems of the host itself are listed above
+            # This entry only covers the host's manifests; the host itself was handled above
+            continue
         if seen.sets.problem is not None:
             yield _cannot(place, seen.sets, seen.sets.problem)
         elif seen.sets.value is None and seen.place.kind is LocationKind.STORE:
@@ -193,4 +202,4 @@ def _unlisted(view: ClusterView) -> Iterator[Unlisted]:
 
 def _cannot(place: str, reading: Reading[Any], problem: Problem) -> Unlisted:
     since = f" since {time.strftime('%H:%M', time.localtime(reading.since))}" if reading.since else ""
-    return Unlisted(place, f"{place} cannot be listed{since} · enter: why", problem)
+    return Unlisted(place, f"Backups on {place} unavailable{since} · Enter for details", problem)

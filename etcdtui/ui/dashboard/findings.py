@@ -1,4 +1,4 @@
-"""Pane with the findings: one line for the fact, one for the next step; enter shows details."""
+"""Pane with the findings. Each has one line for the problem and one for the next step; Enter shows details."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class FindingsPane(Listing):
     """Findings, the most severe first."""
 
     def __init__(self) -> None:
-        empty = "Asking. The first answers take a few seconds."
+        empty = "Querying the cluster. The first results take a few seconds."
         super().__init__(id="findings", classes="pane", empty=empty, top_first=True)
         self.border_title = "4 Findings"
         self._urgent: list[Finding] = []
@@ -28,11 +28,12 @@ class FindingsPane(Listing):
     def show(self, findings: Sequence[Finding]) -> None:
         self._urgent = [one for one in findings if one.severity in (Severity.CRITICAL, Severity.WARNING)]
         self.set_items([item(finding) for finding in findings])
-        if self.border_subtitle != (told := tally(findings)):
+        told = tally(findings)
+        if self.border_subtitle != told:
             self.border_subtitle = told
 
     def urgent_lines(self, width: int) -> int:
-        """Lines that critical findings and warnings need at this width."""
+        """Return the number of lines that critical findings and warnings need at this width."""
         return sum(len(wrap(p.line, width, p.indent)) for one in self._urgent for p in item(one).paragraphs)
 
     @on(Listing.Chosen)
@@ -42,16 +43,16 @@ class FindingsPane(Listing):
 
 
 def tally(findings: Sequence[Finding]) -> str:
-    """Counts by severity, even if not all findings are visible: ✗ 2  ▲ 1."""
+    """Count all findings by severity, including those scrolled out of view, as in "✗ 2  ▲ 1"."""
     counts = Counter(finding.severity for finding in findings)
     return "  ".join(f"{SEVERITY[kind][0]} {counts[kind]}" for kind in Severity if counts[kind])
 
 
 def one_line(findings: Sequence[Finding]) -> Line:
-    """The most severe finding, if there is room for only one line."""
+    """Render the most severe finding, for when only one line is available."""
     if not findings:
         return ()
     sign, role = SEVERITY[findings[0].severity]
     more = sum(1 for f in findings[1:] if f.severity is findings[0].severity)
-    tail = f"  4: {more} more" if more else ""
+    tail = f"  +{more} more (press 4)" if more else ""
     return (f"{sign} ", role), (clean(findings[0].sentence, 200), Role.PLAIN), (tail, Role.MUTED)

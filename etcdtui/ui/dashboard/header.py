@@ -16,32 +16,32 @@ from etcdtui.ui.rendering.symbols import LEVEL, aged
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.bar import Bar
 
-LIVE = 2.5  # seconds; younger data is called "live", so that the header does not flicker
-PATIENCE = 6.0  # seconds after the start before missing answers count as a problem
+LIVE = 2.5  # younger data is labelled "live", so that the header does not flicker
+PATIENCE = 6.0  # missing responses count as a problem only after this time
 
 
 class HeaderBar(Bar):
-    """Name, versions, badges; verdict, quorum, data age."""
+    """Shows the cluster's name, versions and badges, then its health, quorum and data age."""
 
     def show(self, state: ScreenState) -> None:
         self.set_builder(lambda width: header(state, width))
 
 
 class Banner(Bar):
-    """Visible as long as a critical problem lasts, with the next step."""
+    """Shows a critical problem and its next step for as long as the problem lasts."""
 
     def show(self, state: ScreenState) -> None:
         self.set_builder(lambda width: banner(state, width))
 
 
 def header(state: ScreenState, width: int) -> list[Line]:
-    """Identity and verdict on one line, or on two; wrapped rather than truncated."""
+    """Render the cluster's identity and health on one or two lines, wrapping instead of truncating."""
     lines = spread(identity(state), verdict(state), width - 1)
     return [part for line in lines for part in wrap(line, width, 1)]
 
 
 def identity(state: ScreenState) -> Line:
-    """For example: prod · OpenShift 4.16.3 · etcd 3.5.14, and the badges."""
+    """Render the name, badges and versions, as in "prod · OpenShift 4.16.3 · etcd 3.5.14"."""
     view = state.view
     spans: list[Span] = [(f" {clean(view.name, 40)} ", Role.BADGE)]
     if state.read_only or view.read_only:
@@ -60,11 +60,11 @@ def identity(state: ScreenState) -> Line:
 
 
 def verdict(state: ScreenState) -> Line:
-    """For example: ● HEALTHY  3/3 healthy · tolerates 1 failure · live."""
+    """Render the health summary, as in "● HEALTHY  3/3 healthy · tolerates 1 failure · live"."""
     health = state.health
     if state.first_look:
         answered = sum(1 for row in health.members if row.current)
-        words = f"  {answered} of {len(health.members)} members answered" if health.members else ""
+        words = f"  {answered} of {len(health.members)} members responded" if health.members else ""
         waited = f" · {age(state.view.now - state.view.started)}"
         return (" ○ CONNECTING", Role.MUTED), (words, Role.PLAIN), (waited, Role.MUTED)
     word, level = headline(health, state.findings)
@@ -88,14 +88,16 @@ def verdict(state: ScreenState) -> Line:
 
 
 def second_way(state: ScreenState) -> Line:
-    """The operator's member count, only if it differs from etcd's own."""
+    """Render the operator's count of available members if etcd's own count differs or is unknown."""
     view, health = state.view, state.health
     word = view.api.value.word if view.api.value else None
     if word is None or health.source == "operator":
         return ()
-    operator, old = f"operator says {word.available}/{word.members}", aged(view.api, view.now, FRESH_API)
+    operator = f"operator says {word.available}/{word.members}"
+    old = aged(view.api, view.now, FRESH_API)
     if health.level is Level.UNKNOWN:
-        return ((f" · {operator}{f' {old}' if old else ''}", Role.PLAIN),)
+        suffix = f" {old}" if old else ""
+        return ((f" · {operator}{suffix}", Role.PLAIN),)
     if not difference_to_etcd(word, health):
         return ()
     if old:
@@ -107,7 +109,7 @@ def _freshness(state: ScreenState) -> Span:
     seconds = state.health.age
     if seconds is None:
         waited = state.view.now - state.view.started if state.view.started else 0.0
-        return f"asking for {age(waited)}", Role.MUTED
+        return f"no data for {age(waited)}", Role.MUTED
     seconds += state.held or 0.0
     if seconds < LIVE and state.held is None:
         return "live", Role.MUTED
@@ -115,14 +117,14 @@ def _freshness(state: ScreenState) -> Span:
 
 
 def first_look(view: ClusterView, health: ClusterHealth) -> bool:
-    """Whether the view is still incomplete just after the start, so that it allows no verdict."""
+    """Return whether etcdtui has just started and has too little data to judge the cluster's health."""
     if health.level is Level.HEALTHY or members_asked(view) or settled(view):
         return False
     return bool(view.started) and view.now - view.started < PATIENCE
 
 
 def trouble(state: ScreenState) -> bool:
-    """Whether the banner is needed."""
+    """Return whether there is a critical problem that belongs in the banner."""
     worst = state.findings[0] if state.findings else None
     if worst is None or worst.severity is not Severity.CRITICAL:
         return False
@@ -134,8 +136,10 @@ def trouble(state: ScreenState) -> bool:
 
 
 def beside_the_banner(state: ScreenState) -> tuple[Finding, ...]:
-    """The findings except the one in the banner, and except critical ones
-    while the first answers are missing."""
+    """Return the findings other than the one in the banner.
+
+    While the first responses are still missing, critical findings are left out.
+    """
     if trouble(state):
         return state.findings[1:]
     if state.health.level is Level.UNKNOWN:
@@ -144,7 +148,7 @@ def beside_the_banner(state: ScreenState) -> tuple[Finding, ...]:
 
 
 def banner(state: ScreenState, width: int) -> list[Line]:
-    """The first critical finding with its next step, and the number of others."""
+    """Render the first critical finding, its next step, and the number of other critical findings."""
     if not trouble(state):
         return []
     worst = state.findings[0]

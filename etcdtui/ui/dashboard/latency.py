@@ -18,7 +18,7 @@ from etcdtui.ui.rendering.symbols import short_names
 from etcdtui.ui.widgets.text_view import Lines
 
 NUMBER = 6
-BY_ETCDCTL = "by etcdctl"
+BY_ETCDCTL = "via etcdctl"
 
 
 class LatencyPane(Lines):
@@ -31,7 +31,7 @@ class LatencyPane(Lines):
         self.border_title = "2 Latency (linearizable read, ms)"
         self.border_subtitle = SCALE
         self._last: tuple[ClusterView, ClusterHealth] | None = None
-        # the last result by width, because each update uses it twice
+        # Cached, because each update needs the lines twice.
         self._rendered: dict[int, list[Line]] = {}
 
     def show(self, view: ClusterView, health: ClusterHealth) -> None:
@@ -40,11 +40,11 @@ class LatencyPane(Lines):
             self._rewrap()
 
     def on_show(self) -> None:
-        """While it was hidden, its lines were not updated."""
+        """Catch up on the updates that were skipped while the pane was hidden."""
         self._rewrap()
 
     def wanted(self, width: int) -> int:
-        """Lines needed at this width."""
+        """Return the number of lines that the pane needs at this width."""
         if self._last is None:
             return 1
         return sum(len(wrap(line, width)) for line in self._made_for(self._last[1], width))
@@ -55,7 +55,7 @@ class LatencyPane(Lines):
         return self._rendered[width]
 
     def _lines_at(self, width: int) -> list[tuple[int, Line]]:
-        """Rendered for this width instead of wrapped, because the bars fill the space beside the numbers."""
+        """Render the lines for this width instead of wrapping them, so that the bars fill the free space."""
         lines = self._made_for(self._last[1], width) if self._last else []
         self._paragraphs = tuple(Paragraph(line) for line in lines)
         return super()._lines_at(width)
@@ -65,14 +65,14 @@ class LatencyPane(Lines):
 
 
 def render(health: ClusterHealth, width: int) -> list[Line]:
-    """Header, one row for each member, and disk latencies below."""
+    """Render a header, one row for each member, and the disk latencies below."""
     rows = [row for row in health.members if row.endpoint is not None]
     if not rows:
-        return [muted("No member has answered yet.")]
+        return [muted("No member has responded yet.")]
     short = short_names([clean(row.member.label, 200) for row in rows])
     titles = ["last", "p50", "p99"] + (["local"] if width >= 48 else [])
     numbers = len(titles) * (NUMBER + 1)
-    name = min(max(len(n) for n in short.values()), max(8, width - numbers - 10))
+    name = min(max(len(short_label) for short_label in short.values()), max(8, width - numbers - 10))
     bars = max(0, width - name - numbers - 2)
     head = " " * (name + 1 + bars + 1) + "".join(" " + fit(t, NUMBER, right=True) for t in titles)
     lines = [muted(head)]
@@ -81,7 +81,7 @@ def render(health: ClusterHealth, width: int) -> list[Line]:
         series, alone = row.endpoint.linearizable, row.endpoint.serializable
         values = [series.last, series.percentile(0.5), series.percentile(0.99), alone.last]
         label = short[clean(row.member.label, 200)]
-        # Without samples, the reason takes their place.
+        # If there are no samples, show the reason in place of the bars.
         plot = (
             muted(fit(BY_ETCDCTL, bars))
             if row.endpoint.way is Transport.ETCDCTL and not series.samples
@@ -108,7 +108,7 @@ def _number(value: float | None, *, first: bool) -> Span:
 
 
 def _disks(rows: list[MemberHealth], width: int) -> list[Line]:
-    """For example: fsync p99  4.1 · 3.9 · 812 ms   commit  7.0 · 6.1 · 40 ms; in the order of the rows."""
+    """Render the disk latencies in row order, as in "fsync p99  4.1 · 3.9 ms   commit p99  7.0 · 6.1 ms"."""
     metrics = [row.endpoint.metrics.value if row.endpoint and row.current else None for row in rows]
     if not any(metrics):
         return []

@@ -5,16 +5,16 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 MEMBERS, LATENCY, BACKUPS, FINDINGS, GRAPHS = 1, 2, 3, 4, 5
-SQUARE = 110  # columns from which the panes are arranged two by two
-TALL = 36  # lines from which all four panes fit one below another
-GRAPH = 15  # lines that graphs need on the first screen; they leave as many to the panes above
-FEW = 5  # members; more lines are hard to tell apart in a small graph
-LEAST = 5  # minimum lines of a useful pane
+SQUARE = 110  # from this width on, the panes form a two-by-two grid
+TALL = 36  # from this height on, all four panes fit in one column
+GRAPH = 15  # graphs on the dashboard need this height, and leave as much to the panes above
+FEW = 5  # more lines are hard to tell apart in a small graph
+LEAST = 5
 
 
 @dataclass(frozen=True, slots=True)
 class Arrangement:
-    """``heights`` are the lines of panes with a fixed height; the others share the rest."""
+    """The visible panes. ``heights`` gives the lines of panes with a fixed height; the others share the rest."""
 
     square: bool
     shown: tuple[int, ...]
@@ -25,12 +25,12 @@ class Arrangement:
 
 
 def pane_width(width: int) -> int:
-    """Width of the latency pane."""
+    """Return the width of the latency pane on a screen of this width."""
     return width - width * 58 // 100 if width >= SQUARE else width
 
 
 def members_width(width: int) -> int:
-    """Width of the members pane."""
+    """Return the width of the members pane on a screen of this width."""
     return width * 58 // 100 if width >= SQUARE else width
 
 
@@ -45,16 +45,20 @@ def arrange(
     urgent: int = 0,
     count: int = 0,
 ) -> Arrangement:
-    """``members`` (including the verdicts on marks), ``latency`` and ``urgent`` (warnings and critical
-    findings) are content lines; ``height`` is shared by all panes. ``count``: number of members.
+    """Choose the visible panes and divide ``height`` among them.
 
-    The members are always visible, unless the user maximised another pane.
+    ``member_lines`` (including the verdicts on marked members), ``latency_lines`` and ``urgent_lines``
+    (warnings and critical findings) count content only. The members pane is always visible, unless the user
+    has maximised another pane.
     """
     if grown:
         return Arrangement(False, (GRAPHS if grown == LATENCY else grown,))
-    members, latency = max(members, 1) + 3, max(latency, 1) + 2  # border and header
+    # Add the lines for borders and the table header.
+    members = max(members, 1) + 3
+    latency = max(latency, 1) + 2
     if width >= SQUARE:
-        top = max(min(max(members, latency), max(height * 6 // 10, LEAST)), LEAST)
+        max_top_height = max(height * 6 // 10, LEAST)
+        top = max(min(max(members, latency), max_top_height), LEAST)
         graphs = min((height - top) // 2, height - top - urgent - 2)
         if graphs >= GRAPH and count <= FEW:
             return Arrangement(True, (1, 2, 3, 4, 5), ((MEMBERS, top), (GRAPHS, graphs)))

@@ -19,7 +19,7 @@ from etcdtui.ui.rendering.symbols import STATE, aged, short_names, state_words
 from etcdtui.ui.screen_state import Mark
 from etcdtui.ui.widgets.table import CURSOR, Column, Table
 
-COMFORT = 18  # preferred width of a name, in cells
+COMFORT = 18  # cells
 
 
 class MembersPane(Table[MemberHealth]):
@@ -35,7 +35,7 @@ class MembersPane(Table[MemberHealth]):
         self._now = 0.0
         self._api_age = ""  # age of outdated API data
         self._short: dict[str, str] = {}
-        self._moved = False  # the user has chosen the row
+        self._moved = False  # the user has chosen a row
         columns: list[Column[MemberHealth]] = [
             Column("NAME", self._name_cell, lambda r: r.member.label, least=8, comfort=COMFORT),
             Column("STATE", self._state_cell, lambda r: list(MemberState).index(r.state), most=24),
@@ -60,14 +60,14 @@ class MembersPane(Table[MemberHealth]):
             for name, row in zip(names, health.members, strict=True)
             if row.member.apart
         ]
-        name, *others = self._columns
-        self._columns = (replace(name, comfort=max([COMFORT, *apart])), *others)
+        name_column, *others = self._columns
+        self._columns = (replace(name_column, comfort=max([COMFORT, *apart])), *others)
         problem = view.members.problem
         self.empty = clean(problem.message) if problem else "No member list yet."
         turned = [mark.member_id for mark in marks] != [mark.member_id for mark in self._marks]
         self._marks = marks
         if health.members and not self._moved and not marks:
-            # Among equals it stays, so that a key meets the member that was just seen.
+            # On a tie the cursor stays where it is, so that a key acts on the member the user just saw.
             worst = min(health.members, key=lambda row: (_urgency(row), self.row_key(row) != self.cursor_key))
             self.point_at(self.row_key(worst))
         self.set_rows(health.members)
@@ -76,11 +76,11 @@ class MembersPane(Table[MemberHealth]):
         self.set_foot(self._verdicts)
 
     def keep_cursor(self) -> None:
-        """After a key that acted on its row: the next one acts on the same member."""
+        """Stop moving the cursor automatically, so that the next key acts on the same member."""
         self._moved = True
 
     def lines(self, width: int) -> int:
-        """Lines needed for rows and verdicts at this width."""
+        """Return the number of lines that the rows and verdicts need at this width."""
         return max(self.count[1], 1) + len(self._verdicts(width, 99))
 
     def sign_of(self, row: MemberHealth) -> Span:
@@ -126,18 +126,25 @@ class MembersPane(Table[MemberHealth]):
 
 
 def _urgency(row: MemberHealth) -> int:
-    """Initial cursor position: stopped members on reachable hosts, silent members there, then on
-    other hosts, other failures, slow members."""
+    """Rank a member for the initial cursor position; the lowest rank wins.
+
+    The order is: stopped members on reachable hosts, unresponsive members on reachable hosts, members on
+    unreachable hosts, other failures, slow members, and the rest.
+    """
     if row.well or row.state in (MemberState.UNKNOWN, MemberState.LEARNER):
         return 4 if row.state is MemberState.SLOW else 5
     if row.current:
         return 3
     host_answers = row.host is not None and row.host.link.problem is None
-    return (0 if row.state is MemberState.DOWN else 1) if host_answers else 2
+    if not host_answers:
+        return 2
+    return 0 if row.state is MemberState.DOWN else 1
 
 
 def _role(row: MemberHealth) -> Span:
-    return row.role or "–", Role.STRONG if row.role == "leader" else Role.PLAIN if row.role else Role.MUTED
+    if not row.role:
+        return "–", Role.MUTED
+    return row.role, Role.STRONG if row.role == "leader" else Role.PLAIN
 
 
 def _database(row: MemberHealth) -> Span:

@@ -41,7 +41,7 @@ from etcdtui.ui.widgets.table import Table
 
 
 class DashboardScreen(BaseScreen):
-    """Shows the screen state in panes, which digits select."""
+    """Shows the state of the cluster in panes, which the number keys select."""
 
     BINDINGS: ClassVar[list[BindingType]] = list(keys.DASHBOARD)
     AUTO_FOCUS = "#members"
@@ -55,7 +55,7 @@ class DashboardScreen(BaseScreen):
         self.backups, self.findings = BackupsPane(), FindingsPane()
         self.running, self.worst = Bar(id="running", most=1), Bar(id="worst", most=2)
         self.filter_input = Input(
-            id="filter", compact=True, placeholder="filter: enter keeps it, esc clears it"
+            id="filter", compact=True, placeholder="filter (Enter to keep, Esc to clear)"
         )
         self.graphs = GraphsPane()
         self.panes: dict[int, Widget] = dict(
@@ -102,20 +102,21 @@ class DashboardScreen(BaseScreen):
             self.refresh_bindings()
 
     def show_running(self, build: Builder) -> None:
-        """Show the progress of the running procedure; hidden if there is none."""
+        """Show the progress of the running procedure. The bar is hidden if there is none."""
         before = len(self.running.lines)
         self.running.set_builder(build)
         if len(self.running.lines) != before:
             self._rearrange()
 
     def on_screen_resume(self) -> None:
-        """News may have arrived while another screen was on top."""
+        """Update the panes, because the view may have changed while another screen was on top."""
         self.post_message(ViewChanged())
 
     def on_descendant_focus(self) -> None:
-        """What has the focus stays visible when there is less room."""
+        """Remember the focused pane, so that it stays visible if the terminal shrinks."""
         number = self._focused_pane()
-        if number not in (MEMBERS, GRAPHS):  # always visible, or only with room for all
+        # members are always shown, and graphs only if all panes fit
+        if number not in (MEMBERS, GRAPHS):
             self._selected = number
 
     def on_resize(self, event: events.Resize) -> None:
@@ -123,7 +124,7 @@ class DashboardScreen(BaseScreen):
 
     @property
     def active_bindings(self) -> dict[str, ActiveBinding]:
-        """The key for uploads always works; the footer has it only when a store lacks a backup."""
+        """The active bindings. The upload key always works, but is shown only when a store lacks a backup."""
         found = super().active_bindings
         if not self._owed:
             for key, active in found.items():
@@ -135,7 +136,7 @@ class DashboardScreen(BaseScreen):
         return [*keys.DASHBOARD, *(keys.MEMBERS if self.members.has_focus else ())]
 
     def action_pane(self, number: int) -> None:
-        """The graphs open at full size, and the next digit brings the other panes back."""
+        """Focus a pane. The graphs open at full size, and the next number key restores the other panes."""
         self._grown = number if number == GRAPHS or self._grown not in (0, GRAPHS) else 0
         if number not in (MEMBERS, GRAPHS):
             self._selected = number
@@ -154,7 +155,7 @@ class DashboardScreen(BaseScreen):
     def action_filter(self) -> None:
         pane = self.panes[self._focused_pane()]
         if not isinstance(pane, Table):
-            self.notify("Members and backups can be filtered.", markup=False)
+            self.notify("Only members and backups can be filtered.", markup=False)
             return
         self._filtered = pane
         self.filter_input.value = pane.filter
@@ -206,7 +207,7 @@ class DashboardScreen(BaseScreen):
         return 1
 
     def _worst(self, width: int) -> list[Line]:
-        """The most severe finding in one line, if its pane is hidden."""
+        """Render the most severe finding on one line if the findings pane is hidden."""
         state, arrangement = self._state, self._arrangement
         if state is None or arrangement is None or FINDINGS in arrangement.shown:
             return []

@@ -19,10 +19,10 @@ from etcdtui.ui.widgets.dialog import DialogScreen
 
 
 class CommandLineScreen(DialogScreen[tuple[Command, str] | None]):
-    """Returns the command and its argument.
+    """Reads a command and returns it with its argument.
 
-    → accepts the suggestion, tab completes; an unknown command shows an error and stays. Only ``commands``
-    are suggested: read-only mode refuses the others.
+    The right arrow accepts the suggestion, and Tab completes the name. An unknown command shows an error and
+    leaves the line open. Only ``commands`` are suggested, because read-only mode disables the others.
     """
 
     CSS_PATH = "../styles/command_line.tcss"

@@ -17,7 +17,7 @@ from etcdtui.ui.widgets.dialog import Body, Dialog, DialogScreen
 
 
 class Notice(DialogScreen[None]):
-    """A message and the next step."""
+    """Shows an error message and its next step."""
 
     AUTO_FOCUS = "Button"
     BINDINGS: ClassVar[list[BindingType]] = [

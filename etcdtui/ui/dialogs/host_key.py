@@ -20,7 +20,7 @@ WORD = "trust"
 
 
 class HostKeyScreen(DebouncedDialog[bool]):
-    """True if the user typed the word and pressed the button. A changed key is never offered here."""
+    """Returns True if the user typed the word and pressed the button. Changed keys are never offered here."""
 
     AUTO_FOCUS = "Input"
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -35,7 +35,7 @@ class HostKeyScreen(DebouncedDialog[bool]):
         key = self.key
         host = clean(key.host, 200) if key.port == 22 else f"{clean(key.host, 200)}  port {key.port}"
         lines: list[Line] = [
-            plain("No known_hosts file has the SSH key of this host."),
+            plain("This host's SSH key is not in any known_hosts file."),
             (),
             (("Host         ", Role.MUTED), (host, Role.STRONG)),
             (("Key type     ", Role.MUTED), (clean(key.key_type, 60), Role.PLAIN)),
@@ -46,12 +46,12 @@ class HostKeyScreen(DebouncedDialog[bool]):
                 ("  $ ", Role.MUTED),
                 (f"ssh-keygen -lf /etc/ssh/ssh_host_{_algorithm(key)}_key.pub", Role.STRONG),
             ),
-            plain("If it differs, another machine answers: do not trust it."),
+            plain("If it differs, another machine is responding. Do not trust the key."),
             (),
             (
                 ("To add it to known_hosts, type ", Role.PLAIN),
                 (WORD, Role.KEY),
-                (". :trust asks again later.", Role.PLAIN),
+                (". To decide later, use :trust.", Role.PLAIN),
             ),
         ]
         yield Dialog(
@@ -72,7 +72,7 @@ class HostKeyScreen(DebouncedDialog[bool]):
 
     @on(Input.Submitted)
     def _entered(self, event: Input.Submitted) -> None:
-        """Enter moves to the button instead of pressing it."""
+        """Move the focus to the button, so that Enter in the field does not trust the key by itself."""
         event.stop()
         if event.value == WORD:
             self.set_focus(self.query_one("#trust", Button))
@@ -84,5 +84,5 @@ class HostKeyScreen(DebouncedDialog[bool]):
 
 
 def _algorithm(key: HostKeyUnknown) -> str:
-    """The part of the key's file name on the host."""
+    """Return the algorithm as it appears in the name of the key file on the host."""
     return next((name for name in ("ed25519", "ecdsa") if name in key.key_type), "rsa")

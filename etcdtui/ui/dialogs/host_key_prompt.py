@@ -1,4 +1,4 @@
-"""Prompts for unknown SSH host keys: each appears once by itself, and again on request."""
+"""Prompts for unknown SSH host keys. Each prompt appears once automatically, and again on request."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ from etcdtui.model.findings.finding import Finding
 from etcdtui.ui.background import in_background
 from etcdtui.ui.base import BaseApp
 
-HOW = "enter: compare its fingerprint and decide (or :trust)."
+HOW = "Press Enter (or use :trust) to check its fingerprint."
 
 
 def key_of(finding: Finding, keys: Sequence[HostKeyUnknown]) -> HostKeyUnknown | None:
-    """The key that a finding is about."""
+    """Return the unknown host key that a finding is about, if any."""
     return next((key for key in keys if key.fingerprint == finding.host_key), None)
 
 
 def offered(findings: Sequence[Finding], keys: Sequence[HostKeyUnknown]) -> tuple[Finding, ...]:
-    """The findings; those about an unknown key get the next step to decide about it."""
+    """Return the findings, with reviewing the key as the next step of those about an unknown host key."""
     if not keys:
         return tuple(findings)
     return tuple(replace(f, next_step=HOW) if key_of(f, keys) else f for f in findings)
@@ -30,7 +30,7 @@ class HostKeys:
 
     def __init__(self, app: BaseApp) -> None:
         self.app = app
-        self._asked: set[str] = set()  # fingerprints that have been shown
+        self._asked: set[str] = set()
 
     def ask(self) -> None:
         """Prompt for the next key, unless the user is busy."""
@@ -47,10 +47,9 @@ class HostKeys:
             self._asked.clear()
             self.ask()
         else:
-            self.app.notify("No SSH host key waits for a decision.", timeout=4, markup=False)
+            self.app.notify("There are no unknown SSH host keys.", timeout=4, markup=False)
 
     def about(self, key: HostKeyUnknown) -> None:
-        """Prompt for this key."""
         from etcdtui.ui.dialogs.host_key import HostKeyScreen
 
         self._asked.add(key.fingerprint)

@@ -1,4 +1,4 @@
-"""Dialog to choose one of a list of things."""
+"""Dialog to choose an entry from a list."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class MenuTable(Table[MenuEntry]):
 
 
 class MenuScreen(DialogScreen[str | None]):
-    """Returns the name of an entry; None for escape. ``notes`` stand below the list."""
+    """Returns the name of the chosen entry, or None on Esc. ``notes`` are shown below the list."""
 
     AUTO_FOCUS = "MenuTable"
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape,q", "dismiss(None)", "Close", key_display="esc")]

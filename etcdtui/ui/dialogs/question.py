@@ -1,4 +1,4 @@
-"""Dialog with a question and a few answers. The first answer is harmless, and has the focus."""
+"""Dialog with a question and a few answers. The first answer is the safe one and has the focus."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted, plain
 from etcdtui.ui.widgets.dialog import Body, Dialog
 from etcdtui.ui.widgets.key_debounce import DebouncedDialog
 
-WIDE = 80  # columns from which the answers fit beside each other
+WIDE = 80  # on narrower screens the buttons are stacked
 
 
 @dataclass(frozen=True, slots=True)
 class Option:
-    """An answer: return value, key, label."""
+    """One possible answer. The dialog returns its ``name`` when its ``key`` or button is pressed."""
 
     name: str
     key: str
@@ -31,13 +31,13 @@ class Option:
 
 
 class AskScreen(DebouncedDialog[str | None]):
-    """Returns the name of an option; None for escape."""
+    """Returns the name of the chosen option, or None on Esc."""
 
     AUTO_FOCUS = "Button"
     HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (WIDE, "-normal")]  # noqa: RUF012
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "dismiss(None)", "Close", key_display="esc"),
-        Binding("left", "app.focus_previous", "Before", show=False),
+        Binding("left", "app.focus_previous", "Previous", show=False),
         Binding("right", "app.focus_next", "Next", show=False),
     ]
 
@@ -47,7 +47,7 @@ class AskScreen(DebouncedDialog[str | None]):
         sentences: Sequence[str],
         options: Sequence[Option],
         details: Sequence[str] = (),
-        title: str = "Sure?",
+        title: str = "Are you sure?",
     ) -> None:
         super().__init__()
         self.heading = title

@@ -16,7 +16,7 @@ from etcdtui.ui.widgets.key_debounce import DebouncedDialog
 
 
 class ReasonScreen(DebouncedDialog[str | None]):
-    """Returns the typed reason, never an empty one; None for escape."""
+    """Returns the typed reason, which is never empty, or None on Esc."""
 
     AUTO_FOCUS = "Input"
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape", "dismiss(None)", "Back", key_display="esc")]
@@ -40,4 +40,4 @@ class ReasonScreen(DebouncedDialog[str | None]):
         if event.value.strip():
             self.dismiss(event.value.strip())
         else:
-            self.notify("A reason is needed: type a few words.", timeout=3, markup=False)
+            self.notify("A reason is required. Type a few words.", timeout=3, markup=False)

@@ -17,10 +17,10 @@ T = TypeVar("T")
 
 
 class AskedScreen(TextPage, Generic[T]):
-    """Subclasses provide query, title and text."""
+    """A page that shows the result of a blocking query. Subclasses provide the query, title and text."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("r", "again", "Ask again", show=True),
+        Binding("r", "reload", "Refresh", show=True),
         keys.BACK,
         keys.COPY,
         keys.HELP,
@@ -35,7 +35,7 @@ class AskedScreen(TextPage, Generic[T]):
         self.error: EtcdTuiError | None = None
 
     def question(self) -> Callable[[], T]:
-        """What is called in a thread; it may block."""
+        """Return the function to call in a thread. It may block."""
         raise NotImplementedError
 
     def title_line(self) -> Line:
@@ -76,5 +76,5 @@ class AskedScreen(TextPage, Generic[T]):
 
 
 def waiting(whom: str) -> Paragraph:
-    """The paragraph shown while the query runs."""
-    return Paragraph(muted(f"Waiting for {whom}. esc leaves this page."))
+    """Render the paragraph that is shown while the query runs."""
+    return Paragraph(muted(f"Waiting for {whom}. Press Esc to go back."))

@@ -23,14 +23,17 @@ class Document:
 
 
 class DocumentScreen(TextPage):
-    """A document rebuilt at every update. If its subject disappears, the last one stays, and says so."""
+    """Shows a document that is rebuilt on every update.
+
+    If its subject disappears, the last version stays on the screen with a note in the title.
+    """
 
     BINDINGS: ClassVar[list[BindingType]] = [keys.BACK, keys.COPY, keys.HELP, keys.COMMAND, *keys.ADVISED]
 
     def __init__(self, build: Callable[[ScreenState], Document | None]) -> None:
         super().__init__()
         self._build = build
-        self._title: Line | None = None  # the last one
+        self._title: Line | None = None
 
     def on_mount(self) -> None:
         self.show_state(self.app.state or self.app.look())
@@ -42,7 +45,7 @@ class DocumentScreen(TextPage):
             self.title_bar.set_line((*document.title, *state.badge))
             self.body.set_paragraphs(document.paragraphs)
         elif self._title is not None:
-            self.title_bar.set_line((*self._title, ("  no longer true", Role.WARN)))
+            self.title_bar.set_line((*self._title, ("  no longer applies", Role.WARN)))
 
     def list_explained(self) -> list[Binding]:
         return keys.ADVISED

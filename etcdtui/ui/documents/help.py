@@ -1,4 +1,4 @@
-"""Help page with all keys, generated from the bindings: first those of the page it was opened from."""
+"""Help page that lists all keys, generated from the bindings. The keys of the previous page come first."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ SIGNS: tuple[Line, ...] = (
     (("▲ ", Role.WARN), ("slow, or a warning", Role.PLAIN)),
     (("✗ ", Role.BAD), ("failed, or critical", Role.PLAIN)),
     (("◆ ", Role.ADVICE), ("learner, or advice", Role.PLAIN)),
-    (("○ ", Role.MUTED), ("not known, or still to come", Role.PLAIN)),
+    (("○ ", Role.MUTED), ("unknown, or pending", Role.PLAIN)),
 )
 Rows = Sequence[tuple[str, str]]
 
 
 class HelpScreen(TextPage):
-    """``here``: keys of the page it was opened from, and what they do."""
+    """Shows the help. ``page_keys`` are the keys of the page it was opened from, with their descriptions."""
 
     BINDINGS: ClassVar[list[BindingType]] = [keys.MANUAL, keys.BACK, keys.COMMAND]
 
@@ -41,7 +41,7 @@ class HelpScreen(TextPage):
 
 
 def keys_of(screen: Screen[Any]) -> Rows:
-    """The keys that work on this screen now, without those of every list."""
+    """Return the keys that currently work on this screen, except those that all lists share."""
     found: dict[str, list[str]] = {}
     for key, active in screen.active_bindings.items():
         if active.tooltip and active.node is not screen.app:
@@ -50,8 +50,10 @@ def keys_of(screen: Screen[Any]) -> Rows:
 
 
 def help_paragraphs(here: Rows = (), *, read_only: bool = False) -> list[Paragraph]:
-    """Keys of this page, of dashboard, lists and procedures; commands; symbols. In read-only mode without
-    those that it refuses."""
+    """Render the keys by section, then the commands and the symbols.
+
+    In read-only mode, disabled keys and commands are left out.
+    """
     out: list[Paragraph] = []
 
     def told(bindings: Sequence[Binding]) -> Rows:
@@ -69,17 +71,17 @@ def help_paragraphs(here: Rows = (), *, read_only: bool = False) -> list[Paragra
     section("Everywhere on the dashboard", told(keys.DASHBOARD))
     section("In every list", keys.LISTS)
     section("In the list of members", told(keys.MEMBERS))
-    section("In the list of backups, and in one of them", told(keys.BACKUP))
+    section("In the list of backups and on a backup's page", told(keys.BACKUP))
     section("In the graphs", told(keys.GRAPHS))
     if not read_only:
-        section("In a restore, page by page", told([*keys.RESTORE, *keys.RESTORE_BACKUP, *keys.RESTORE_HOST]))
+        section("On the restore pages", told([*keys.RESTORE, *keys.RESTORE_BACKUP, *keys.RESTORE_HOST]))
     section("While a procedure is shown", told(keys.PROCEDURE))
     allowed = [command for command in COMMANDS if not (read_only and command.changes_cluster)]
     section("Commands", [(f":{command.name}", _meaning(command)) for command in allowed])
-    out.append(Paragraph((("Signs", Role.STRONG),)))
+    out.append(Paragraph((("Symbols", Role.STRONG),)))
     out.extend(Paragraph((("  ", Role.PLAIN), *line)) for line in SIGNS)
     return out
 
 
 def _meaning(command: Command) -> str:
-    return f"{command.help}: :{command.name} {command.takes}" if command.takes else command.help
+    return f"{command.help} (:{command.name} {command.takes})" if command.takes else command.help

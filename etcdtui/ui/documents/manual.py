@@ -20,14 +20,14 @@ from etcdtui.ui.widgets.item_list import Item, Listing
 
 
 class ManualScreen(Page):
-    """The list of all pages; enter opens one."""
+    """Lists all pages of the manual. Enter opens the selected one."""
 
-    AUTO_FOCUS = "Listing"
+    AUTO_FOCUS = "ItemList"
     BINDINGS: ClassVar[list[BindingType]] = [keys.BACK, keys.COMMAND]
 
     def parts(self) -> ComposeResult:
         self.title_bar.set_line(
-            (("Manual", Role.STRONG), (" · enter opens a page, :help TOPIC too", Role.PLAIN))
+            (("Manual", Role.STRONG), (" · press Enter to open a page, or use :help TOPIC", Role.PLAIN))
         )
         listing = Listing(classes="text")
         listing.set_items([_item(each.topic, each.title) for each in pages()])
@@ -40,7 +40,7 @@ class ManualScreen(Page):
 
 
 class PageScreen(Page):
-    """One page, scrolled to ``section``. Links work with the mouse."""
+    """Shows one page of the manual, scrolled to ``section``. Links work with the mouse."""
 
     CSS_PATH = "../styles/manual.tcss"
     AUTO_FOCUS = "VerticalScroll"
@@ -77,7 +77,7 @@ class PageScreen(Page):
 
     @on(PageText.Followed)
     def _followed(self, event: PageText.Followed) -> None:
-        """Open a link to another page; copy a web address, because this machine may have no browser."""
+        """Open a link to another page. A web address is copied instead, as this machine may have no browser."""
         event.stop()
         if "://" in event.link:
             copy_text(self, event.link)

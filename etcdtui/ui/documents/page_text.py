@@ -1,4 +1,4 @@
-"""The text of a manual page in one widget: a widget for each cell of its tables would open the page late."""
+"""Renders a manual page in a single widget. One widget for each table cell would make it slow to open."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from textual.widgets import Static
 
 LEAST = 20  # cells; a page on a narrower screen is cut off
 GAP = 3  # cells between the columns of a table
-NARROW = 8  # cells of a column that shrinks no further
+NARROW = 8  # cells
 _MARKS = {"code_inline": ".page--code", "strong": "bold", "em": "italic"}
 
 Highlight = Callable[[str, str], Content]
@@ -51,7 +51,7 @@ class PageText(Static):
         super().__init__(self._page)
 
     def line_of(self, anchor: str) -> int:
-        """The line of the section with this name in links; the first line if there is none."""
+        """Return the line at which the section with this anchor starts, or 0 if there is none."""
         self._page.at(self.size.width)
         return self._page.sections.get(anchor, 0)
 
@@ -78,10 +78,10 @@ class PageLayout(Visual):
         self._blocks = SyntaxTreeNode(MarkdownIt().enable("table").parse(markdown)).children
         self._highlight = highlight
         self._width, self._text = 0, Content()
-        self.sections: dict[str, int] = {}  # the line of each
+        self.sections: dict[str, int] = {}  # the first line of each section, by anchor
 
     def at(self, width: int) -> Content:
-        """The whole text at this width."""
+        """Return the whole text, laid out for this width."""
         if width != self._width:
             lines: list[Content] = []
             self.sections = {}
@@ -118,7 +118,7 @@ def _lines(block: SyntaxTreeNode, width: int, highlight: Highlight) -> list[Cont
 
 
 def _content(node: SyntaxTreeNode) -> Content:
-    """The text of a node and of all within it."""
+    """Return the styled text of a node and its children."""
     if node.type == "softbreak":
         return Content(" ")
     text = Content().join(map(_content, node.children)) if node.children else Content(node.content)
@@ -128,12 +128,12 @@ def _content(node: SyntaxTreeNode) -> Content:
 
 
 def _anchor(heading: SyntaxTreeNode) -> str:
-    """Its name in links, as on GitHub."""
+    """Return the name by which links refer to a heading, as on GitHub."""
     return re.sub(r"[^\w -]", "", _content(heading).plain).lower().replace(" ", "-")
 
 
 def _items(block: SyntaxTreeNode, width: int, highlight: Highlight) -> list[Content]:
-    """Each item beside its marker."""
+    """Render each item of a list beside its bullet or number."""
     markers = [f"{item.info}." if item.info else "•" for item in block.children]
     indent = max(map(len, markers)) + 1
     lines: list[Content] = []
@@ -145,7 +145,7 @@ def _items(block: SyntaxTreeNode, width: int, highlight: Highlight) -> list[Cont
 
 
 def _rows(block: SyntaxTreeNode, width: int) -> list[Content]:
-    """Columns side by side. If they are too wide together, the widest ones wrap."""
+    """Render a table. If the columns are too wide together, the widest ones wrap."""
     table = [[_content(cell) for cell in row.children] for row in block.walk() if row.type == "tr"]
     table[0] = [title.stylize(".page--columns") for title in table[0]]
     widths = [max(cell.cell_length for cell in column) for column in zip(*table, strict=True)]
@@ -164,6 +164,6 @@ def _rows(block: SyntaxTreeNode, width: int) -> list[Content]:
 
 
 def _example(code: Content, width: int) -> list[Content]:
-    """Lines on a background of their own, which reaches from edge to edge."""
+    """Render code on its own background, which spans the full width."""
     wrapped = [part for line in code.split(allow_blank=True) for part in line.wrap(width - 2)]
     return [line.pad(1, width - 1 - line.cell_length).stylize_before(".page--example") for line in wrapped]

@@ -1,1 +1,1 @@
-"""Figures of the members over time, as graphs."""
+"""Graphs of the members' metrics over time."""

@@ -39,8 +39,8 @@ class GraphsPane(Widget, can_focus=True):
         super().__init__(id="graphs", classes="pane")
         self.display = False
         self._state: ScreenState | None = None
-        self._figure: Figure | None = None  # None: the first that has a past
-        self._span: float | None = None  # None: it grows with the history
+        self._figure: Figure | None = None  # None selects the first metric that has a history
+        self._span: float | None = None  # None lets the span grow with the history
         self._lines: list[Line] = []
 
     @property
@@ -73,7 +73,8 @@ class GraphsPane(Widget, can_focus=True):
 
     def action_span(self) -> None:
         if self._state is not None:
-            spans, shown = list_spans(self._state), self._span or choose_span(self._state, self.has_focus)
+            spans = list_spans(self._state)
+            shown = self._span or choose_span(self._state, self.has_focus)
             self._span = next((span for span in spans if span > shown), spans[0])
             self.post_message(SpanChosen(self._span))
             self._draw()

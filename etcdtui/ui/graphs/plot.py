@@ -23,8 +23,8 @@ from etcdtui.ui.rendering.styled_text import Line, Role
 
 COLOURS = (Role.FIRST_LINE, Role.SECOND_LINE, Role.THIRD_LINE, Role.PLAIN, Role.KEY)
 SIGNS = "123456789abcdefghijklmnopqrstuvwyz"
-LABEL = 5  # cells of a value on the axis; the same in all graphs, so that their times are aligned
-TICKS = (30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200)  # seconds between two times
+LABEL = 5  # cells; the same in all graphs, so that their time axes line up
+TICKS = (30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200)  # seconds
 ALERT = ("A", Role.WARN)
 
 # plotext is given a role's number as its colour, which is read back from its output.
@@ -34,8 +34,12 @@ _COLOURED = re.compile(r"(?:\x1b\[38;5;(\d+)m)?([^\x1b]+)|\x1b\[0m")
 
 @dataclass(frozen=True, slots=True)
 class Graph:
-    """``lines``: by the place of the member. ``dots``: fine lines, which only their colours tell apart.
-    ``earlier``: lines from Prometheus. ``alerts``: the times at which firing alerts began."""
+    """The data of one graph.
+
+    ``lines`` pairs each member's index with its series, and ``prometheus_lines`` does the same for earlier
+    data from Prometheus. With ``use_braille``, lines are thin and differ only in colour. ``alerts`` holds the
+    times at which the firing alerts started.
+    """
 
     figure: Figure
     lines: tuple[tuple[int, Series], ...]
@@ -105,8 +109,10 @@ def draw(graph: Graph, width: int, height: int) -> tuple[Line, ...]:
 
 
 def _choose_values(graph: Graph) -> list[float]:
-    """The values on the axis, which includes the first limit. Latencies go by powers of ten from 1 ms:
-    a member at 800 ms would press the others flat."""
+    """Return the ticks of the value axis, which always includes the first limit.
+
+    Latencies use powers of ten from 1 ms, because one member at 800 ms would otherwise flatten the others.
+    """
     lines = (*graph.earlier, *graph.lines)
     values = [value for _, series in lines for _, value in series.points if value != FAILED]
     limit = graph.limits[0][1] if graph.limits else 0.0
@@ -120,7 +126,7 @@ def _choose_values(graph: Graph) -> list[float]:
 
 
 def _choose_times(graph: Graph, columns: int) -> Iterator[tuple[float, str]]:
-    """Round times of the clock, far enough apart for their labels."""
+    """Yield round clock times that are far enough apart for their labels."""
     apart = next((tick for tick in TICKS if tick * columns >= 12 * (graph.end - graph.start)), TICKS[-1])
     zone = time.localtime(graph.end).tm_gmtoff
     for at in range(ceil((graph.start + zone) / apart) * apart - zone, int(graph.end) + 1, apart):
@@ -128,7 +134,7 @@ def _choose_times(graph: Graph, columns: int) -> Iterator[tuple[float, str]]:
 
 
 def _split_at_gaps(points: list[Point], longest: float) -> list[list[Point]]:
-    """No line is drawn through a time of which nothing is known."""
+    """Split the points into segments, so that no line is drawn through a period without data."""
     runs: list[list[Point]] = []
     for point in points:
         if not runs or point[0] - runs[-1][-1][0] > longest:

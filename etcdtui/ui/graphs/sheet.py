@@ -1,4 +1,7 @@
-"""As many graphs as fit, each with its title and last values; members and events are named once. Pure."""
+"""Lays out as many graphs as fit, each with its title and latest values, plus one shared legend.
+
+This module uses no widgets.
+"""
 
 from __future__ import annotations
 
@@ -17,16 +20,16 @@ from etcdtui.ui.rendering.symbols import short_names
 from etcdtui.ui.screen_state import ScreenState
 
 FIGURES = tuple(Figure)
-SPANS = (120.0, 600.0, KEPT)  # seconds
-SHIFT = 10  # seconds by which the time axis moves; in between, graphs without news are not drawn again
-WIDE, HIGH = 54, 10  # cells of a graph, below which fewer are shown
-NARROWEST, LOWEST = 30, 6  # and below which it has only its title and last values
+SPANS = (120.0, 600.0, KEPT)
+SHIFT = 10  # the time axis moves in steps, so that unchanged graphs are not redrawn in between
+WIDE, HIGH = 54, 10  # below this size in cells, fewer graphs are shown
+NARROWEST, LOWEST = 30, 6  # below this size, a graph shows only its title and latest values
 GAP = 2
 
 
 @dataclass(frozen=True, slots=True)
 class Choice:
-    """What the user looks at: the page that has this figure, and the last ``span`` seconds."""
+    """What the user has chosen to see: the page with this metric, over the last ``span`` seconds."""
 
     figure: Figure
     span: float
@@ -34,7 +37,7 @@ class Choice:
 
 
 def count_graphs(width: int, height: int) -> tuple[int, int]:
-    """Columns and rows; the number of figures is a multiple of their product."""
+    """Return the columns and rows of graphs that fit. Their product divides the number of metrics."""
     rows = max(1, min(3, (height - 2) // HIGH))
     if width < 2 * WIDE + GAP:
         return 1, rows
@@ -48,18 +51,21 @@ def choose_figures(figure: Figure, width: int, height: int) -> tuple[Figure, ...
 
 
 def choose_figure(state: ScreenState) -> Figure:
-    """The first page. Reads have no past in Prometheus."""
+    """Return the metric of the first page. Prometheus has no history of read latencies."""
     return Figure.FSYNC if state.view.recorded.get_span(HOUR).value else Figure.READ
 
 
 def list_spans(state: ScreenState) -> list[float]:
-    """Shortest first; the long ones once Prometheus has answered."""
+    """Return the time spans on offer, shortest first. The long ones appear once Prometheus has responded."""
     return sorted({*SPANS, *(STEPS if state.view.recorded.alerts.at is not None else ())})
 
 
 def choose_span(state: ScreenState, opened: bool) -> float:
-    """Prometheus's hour if the user opened the graphs or an alert fires, else the shortest that shows all
-    own figures."""
+    """Return the default time span.
+
+    This is one hour of Prometheus data if the user opened the graphs or an alert is firing. Otherwise it is
+    the shortest span that covers all of etcdtui's own samples.
+    """
     recorded = state.view.recorded
     if recorded.get_span(HOUR).value and (opened or recorded.list_firing(state.view.now)):
         return HOUR
@@ -72,16 +78,17 @@ def render(state: ScreenState, choice: Choice, width: int, height: int) -> list[
     past = view.recorded.get_span(choice.span).value or view.recorded.get_span(HOUR).value or History()
     notes = _tell_of_prometheus(view, choice.span, width) if height > HIGH else []
     if not history.series and not past.series:
-        return [muted("No figures yet."), *notes]
+        return [muted("No metrics yet."), *notes]
     end = ceil(view.now / SHIFT) * SHIFT
     start = end - choice.span
-    # Former members follow the present ones, which thus keep their signs.
+    # Former members come last, so that the current members keep their symbols.
     every = (*history.series.items(), *past.series.items())
     former = sorted({name for (_, name), one in every if one.points[-1][0] >= start})
     names = [row.member.label for row in state.health.members]
     names += [name for name in former if name not in names]
     events = tuple(event for event in history.join_events(past) if start <= event.at <= end)
-    alerts = tuple(one.since for one in view.recorded.list_firing(view.now) if start <= one.since <= end)
+    firing_alerts = view.recorded.list_firing(view.now)
+    alerts = tuple(alert.since for alert in firing_alerts if start <= alert.since <= end)
     dots = choice.colour and len(names) <= len(COLOURS)
     lines = first_of(wrap(_name_members(names), width), 3, width)
     columns, rows = count_graphs(width, height)
@@ -103,7 +110,7 @@ def render(state: ScreenState, choice: Choice, width: int, height: int) -> list[
 
 
 def _tell_of_prometheus(view: ClusterView, span: float, width: int) -> list[Line]:
-    """Its firing alerts, oldest first, and why figures are missing."""
+    """Render the firing alerts, oldest first, and the reason if Prometheus data is missing."""
     alerts, past = view.recorded.alerts, view.recorded.get_span(span)
     spans: list[Span] = []
     for alert in view.recorded.list_firing(view.now):
@@ -116,9 +123,9 @@ def _tell_of_prometheus(view: ClusterView, span: float, width: int) -> list[Line
     elif alerts.at is None:
         note = ""
     elif past.value is None:
-        note = f"Asking Prometheus for the last {age(max(span, HOUR))}."
+        note = f"Querying Prometheus for the last {age(max(span, HOUR))}."
     else:
-        note = "Prometheus fires no alert about etcd." if not spans else ""
+        note = "No etcd alerts are firing in Prometheus." if not spans else ""
     return [*lines, *first_of(wrap(muted(note), width), 1, width)] if note else lines
 
 
@@ -137,14 +144,15 @@ def _render_graph(state: ScreenState, graph: Graph, width: int, height: int) -> 
     lines = wrap(tuple(title), width)
     if not graph.lines and not graph.earlier:
         by_etcdctl = any(endpoint.way is Transport.ETCDCTL for endpoint in state.view.endpoints)
-        lines.append(muted("Not measured: etcd is asked by etcdctl." if by_etcdctl else "No samples yet."))
+        lines.append(muted("Not measured: etcd is queried via etcdctl." if by_etcdctl else "No samples yet."))
     elif width >= NARROWEST and height - len(lines) >= LOWEST:
         lines += draw(_hold_back(graph, state.view.now), width, height - len(lines))
-    return [*lines, *[()] * height][:height]
+    padding: list[Line] = [()] * height
+    return [*lines, *padding][:height]
 
 
 def _hold_back(graph: Graph, now: float) -> Graph:
-    """Without the newest points, which still change: drawing for each of them costs three times the CPU."""
+    """Return the graph without its newest points. They still change, and redrawing for each triples CPU use."""
     lines = []
     for place, series in graph.lines:
         every = series.step if graph.end - graph.start == SPANS[0] else SHIFT
@@ -163,12 +171,12 @@ def _name_members(names: list[str]) -> Line:
 
 
 def _name_events(events: tuple[Event, ...]) -> Line:
-    """Newest first, because the line may be too short for all."""
+    """Render the events newest first, because the line may be too short for all of them."""
     spans: list[Span] = []
     for event in reversed(events):
         clock = time.strftime("%H:%M:%S", time.localtime(event.at))
         spans += [style_event(event), (f" {clock} {clean(describe_event(event), 60)}  ", Role.PLAIN)]
-    return tuple(spans) or muted("No election (E) or procedure (P) seen.")
+    return tuple(spans) or muted("No elections (E) or procedures (P) in this period.")
 
 
 def _pad(line: Line, width: int) -> Line:

@@ -24,20 +24,21 @@ from etcdtui.ui.widgets.table import Column, Table
 class LogTable(Table[CommandRecord]):
     def __init__(self) -> None:
         columns: list[Column[CommandRecord]] = [
-            Column("AT", lambda r: (_clock(r.at), Role.MUTED), lambda r: r.at, least=8),
+            Column("TIME", lambda r: (_clock(r.at), Role.MUTED), lambda r: r.at, least=8),
             Column("HOST", lambda r: (clean(r.host, 60), Role.PLAIN), lambda r: r.host, most=20),
             Column("EXIT", _exit, lambda r: _exit(r)[0], right=True),
             Column("TOOK", _took, lambda r: -1.0 if r.seconds is None else r.seconds, right=True, least=7),
             Column("COMMAND", _command, least=20, most=400),
         ]
-        super().__init__(columns, id="log", empty="Nothing was changed so far. a shows what was only read.")
+        empty = "Nothing has been changed so far. Press a to show read-only commands."
+        super().__init__(columns, id="log", empty=empty)
 
     def row_key(self, row: CommandRecord) -> str:
         return str(row.number)
 
 
 class LogScreen(Page):
-    """Follows the log; a failure of the selected command is explained below."""
+    """Follows the command log. If the selected command failed, the reason is shown below the table."""
 
     AUTO_FOCUS = "#log"
     BINDINGS: ClassVar[list[BindingType]] = [keys.ALL, keys.BACK, keys.COPY, keys.HELP, keys.COMMAND]
@@ -83,7 +84,7 @@ class LogScreen(Page):
         self.reason.set_builder(lambda width: _reason(row, width) if row else [])
 
     def action_all(self) -> None:
-        """Also what only looked, or not any more."""
+        """Show or hide the commands that only read."""
         self._all = not self._all
         self._read()
 
@@ -116,7 +117,7 @@ def _document(record: CommandRecord) -> Document:
                 2,
             )
         )
-        paragraphs += [Paragraph(()), Paragraph((("As it ran, with the whole script:", Role.MUTED),))]
+        paragraphs += [Paragraph(()), Paragraph((("The full command, including its script:", Role.MUTED),))]
     if paragraphs:
         paragraphs.append(Paragraph(()))
     paragraphs += [Paragraph(((line, Role.PLAIN),)) for line in clean_lines(record.command)]
@@ -151,8 +152,9 @@ def _failed(record: CommandRecord) -> bool:
 
 
 def _exit(record: CommandRecord) -> Span:
-    words = "✗" if record.status is None and record.error else "–" if record.status is None else record.status
-    return str(words), Role.WARN if _failed(record) else Role.MUTED if record.status is None else Role.PLAIN
+    if record.status is None:
+        return ("✗", Role.WARN) if record.error else ("–", Role.MUTED)
+    return str(record.status), Role.WARN if _failed(record) else Role.PLAIN
 
 
 def _took(record: CommandRecord) -> Span:
@@ -162,8 +164,8 @@ def _took(record: CommandRecord) -> Span:
 
 
 def _reason(record: CommandRecord, width: int) -> list[Line]:
-    """Reason of a failure; empty if there is none."""
+    """Render the reason why a command failed, or nothing if it did not fail."""
     if not _failed(record):
         return []
-    words = clean(record.error) or "It said nothing on standard error."
+    words = clean(record.error) or "It printed nothing to standard error."
     return wrap((("✗ ", Role.BAD), (words, Role.PLAIN)), width, 2)

@@ -18,13 +18,13 @@ if TYPE_CHECKING:
 
 
 class JournalActions(BaseApp):
-    """Never block."""
+    """Actions for the journal, the command log and the incident report. None of them blocks."""
 
     _timeline: Timeline | None = None
     _exporting = False
 
     def extend_timeline(self, at: float, findings: tuple[Finding, ...]) -> None:
-        """Add the present findings to the incident timeline; ``at`` is epoch seconds."""
+        """Add the current findings to the incident timeline. ``now`` is in seconds since the epoch."""
         if self._timeline is None:
             from etcdtui.procedures.reports.incident import Timeline
 
@@ -47,7 +47,7 @@ class JournalActions(BaseApp):
 
         procedures, timeline = self.procedures, self._timeline
         if timeline is None:
-            self.notify("Nothing to export yet: the first answers are missing.", timeout=4, markup=False)
+            self.notify("Nothing to export yet: waiting for the first responses.", timeout=4, markup=False)
         if timeline is None or self._exporting:
             return
         now = self.look()
@@ -83,14 +83,14 @@ def _kept(path: Path) -> tuple[Path, str]:
     try:
         return path, path.read_text(encoding="utf-8")
     except OSError as exc:
-        raise EtcdTuiError(f"{path} was written, and cannot be read again: {exc.strerror}.") from exc
+        raise EtcdTuiError(f"{path} was written but cannot be read back: {exc.strerror}.") from exc
 
 
 def incident_document(path: Path, text: str) -> Document:
     head = [
         Paragraph((("✓ ", Role.GOOD), (f"Written to {clean(str(path), 1000)}", Role.STRONG)), 2),
         Paragraph(
-            (("Only you can read it; secrets are left out. Read it before you send it on.", Role.MUTED),)
+            (("Only you can read the file, and secrets are left out. Review it before sharing.", Role.MUTED),)
         ),
         Paragraph(()),
     ]

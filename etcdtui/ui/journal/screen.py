@@ -36,7 +36,7 @@ OTHER = {
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """A run and its state, which is determined once, because checking for a live process is expensive."""
+    """A run and its status. The status is computed once, because checking for a live process is expensive."""
 
     run: RunRecord
     how: str
@@ -51,10 +51,10 @@ class Row:
 class JournalTable(Table[Row]):
     def __init__(self) -> None:
         columns: list[Column[Row]] = [
-            Column("BEGAN", _began, lambda r: r.run.began, least=16),
-            Column("HOW", _how, lambda r: r.how, least=13),
+            Column("STARTED", _began, lambda r: r.run.began, least=16),
+            Column("STATUS", _how, lambda r: r.how, least=13),
             Column(
-                "WHAT",
+                "PROCEDURE",
                 lambda r: (clean(r.run.title, 120), Role.PLAIN),
                 lambda r: r.run.title,
                 least=16,
@@ -63,7 +63,7 @@ class JournalTable(Table[Row]):
             Column("TOOK", _took, lambda r: r.run.last - r.run.began, right=True, drop=2),
             Column("BY", lambda r: (clean(str(r.run.who), 60), Role.MUTED), lambda r: str(r.run.who), drop=3),
         ]
-        super().__init__(columns, id="journal", empty="Nothing was done on this cluster yet.")
+        super().__init__(columns, id="journal", empty="No procedure has run on this cluster yet.")
 
     def row_key(self, row: Row) -> str:
         return row.run.id
@@ -94,7 +94,7 @@ class JournalScreen(Page):
 
     def on_mount(self) -> None:
         self.said.set_line(())
-        self.title_bar.set_line((("Journal", Role.STRONG), (" · reading it", Role.PLAIN)))
+        self.title_bar.set_line((("Journal", Role.STRONG), (" · loading", Role.PLAIN)))
 
     def on_screen_resume(self) -> None:
         self.action_again()
@@ -112,7 +112,7 @@ class JournalScreen(Page):
             )
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        if action == "put_back":
+        if action == "undo_restore":
             row = self.table.current
             return (
                 row is not None
@@ -161,7 +161,7 @@ class JournalScreen(Page):
 
 
 def run_document(row: Row, lines: Sequence[str]) -> Document:
-    """A run in full, with every entry of its record."""
+    """Return a document with every journal entry of a run."""
     sign, role = row.sign
     title: Line = ((f"{sign} {row.how}  ", role), (clean(row.run.title, 200), Role.STRONG))
     return Document(title, tuple(Paragraph(plain(line), _indent(line)) for line in lines))
@@ -185,7 +185,7 @@ def _took(row: Row) -> Span:
 
 
 def _last_word(row: Row, width: int) -> list[Line]:
-    """Its last sentence, or the reason for abandoning it."""
+    """Render the run's final message, or the reason why it was abandoned."""
     sign, role = row.sign
     words = row.run.abandoned if row.how == "abandoned" else row.run.sentence
     return wrap(((f"{sign} ", role), (clean(words, 1000) or row.how, Role.PLAIN)), width, 2)

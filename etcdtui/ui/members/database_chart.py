@@ -15,18 +15,26 @@ WARNING, CRITICAL = 0.75, 0.85  # the same limits as in the findings
 
 
 def quota_bar(used: int, quota: int) -> Line:
-    """For example: ██▍░░░░░░░ 24 % of 8.0G."""
+    """Render the share of the quota in use, as in "██▍░░░░░░░ 24% of 8.0G"."""
     share = min(1.0, used / quota)
     eighths = max(1, round(share * CELLS * 8))
     full, part = divmod(eighths, 8)
     filled = "█" * full + (EIGHTHS[part] if part else "")
-    role = Role.BAD if share > CRITICAL else Role.WARN if share > WARNING else Role.ADVICE
+    if share > CRITICAL:
+        role = Role.BAD
+    elif share > WARNING:
+        role = Role.WARN
+    else:
+        role = Role.ADVICE
     rest = "░" * (CELLS - len(filled))
     return (filled, role), (rest, Role.MUTED), (f" {used / quota:.0%} of {size(quota)}", Role.PLAIN)
 
 
 def history(known: Growth) -> Line:
-    """Bars from 0 to the largest size, from the first backup until now; empty without a backup."""
+    """Render the database size from the first backup until now, as bars scaled to the largest size.
+
+    The line is empty if there is no backup.
+    """
     times = [at for at, _ in known.points]
     first, last = times[0], times[-1]
     if last <= first:

@@ -29,22 +29,22 @@ from etcdtui.ui.rendering.symbols import SEVERITY, STATE, aged, asked_through, s
 from etcdtui.ui.screen_state import ScreenState
 
 WHAT_LATENCY_MEANS = (
-    ("quorum read", "confirmed by a quorum: the API server waits for the same"),
-    ("local", "the member answers alone"),
-    ("both slow", "that member; only quorum reads: the leader or the network"),
-    ("disk", "advised: fsync (WAL) below 10 ms, commit below 25 ms"),
+    ("quorum read", "confirmed by a quorum, like the API server's reads"),
+    ("local", "answered by the member alone"),
+    ("both slow", "suspect that member; if only quorum reads are slow, suspect the leader or the network"),
+    ("disk", "recommended: fsync (WAL) below 10 ms, commit below 25 ms"),
 )
 
 
 def describer(chosen: FindingChosen | LatencyChosen) -> Callable[[ScreenState], Document | None]:
-    """A function that builds the document of the chosen subject from a screen state."""
+    """Return the function that builds the document for the chosen subject from a screen state."""
     if isinstance(chosen, FindingChosen):
         return partial(finding_document, key=chosen.key)
     return latency_document
 
 
 def member_document(state: ScreenState, member_id: int) -> Document | None:
-    """None if the member is no longer listed."""
+    """Return the details of a member, or None if it is no longer in the member list."""
     row = state.health.member(member_id)
     if row is None:
         return None
@@ -69,7 +69,7 @@ def member_document(state: ScreenState, member_id: int) -> Document | None:
 
 
 def finding_document(state: ScreenState, key: str) -> Document | None:
-    """None if the finding no longer exists."""
+    """Return the details of a finding, or None if it no longer exists."""
     finding = next((f for f in state.findings if f.key == key), None)
     if finding is None:
         return None
@@ -82,7 +82,7 @@ def finding_document(state: ScreenState, key: str) -> Document | None:
 
 
 def latency_document(state: ScreenState) -> Document:
-    """Long bars, all percentiles, and their explanation."""
+    """Return the latency page, with longer bars, all percentiles and an explanation."""
     parts = [Paragraph(((SCALE, Role.MUTED),)), *_seen_from(state.view), Paragraph(())]
     for row in state.health.members:
         if row.endpoint is not None:
@@ -99,25 +99,25 @@ def latency_document(state: ScreenState) -> Document:
 def _seen_from(view: ClusterView) -> list[Paragraph]:
     if not view.speaking:
         return []
-    words = f"Members are {asked_through(view)}."
+    words = f"Members are queried {asked_through(view)}."
     if any(endpoint.way is Transport.ETCDCTL for endpoint in view.endpoints):
-        words += f" Why: {why_etcdctl(view)}. {NO_LATENCY}"
+        words += f" etcdctl is used because: {why_etcdctl(view)}. {NO_LATENCY}"
     return [Paragraph(((words, Role.PLAIN),))]
 
 
-# Faults whose value does not read well before "for 12 s".
+# Labels for faults whose value would sound odd before "for 12 s".
 _FAULTS = {
-    Fault.TLS: "TLS fails",
+    Fault.TLS: "TLS failing",
     Fault.LOGIN: "login refused",
     Fault.HOST_KEY: "host key not accepted",
-    Fault.OTHER_HOST: "another host key than before",
-    Fault.NO_TOOLS: "a command fails",
-    Fault.NO_QUORUM_READ: "no read by the quorum",
+    Fault.OTHER_HOST: "different host key",
+    Fault.NO_TOOLS: "a command failing",
+    Fault.NO_QUORUM_READ: "no quorum read",
 }
 
 
 def _source(reading: Reading[Any], now: float) -> Span:
-    """Age of a source's data, and its present problem."""
+    """Describe how old a reading is, and its current problem if it has one."""
     if reading.problem is not None:
         since = f" for {text.age(now - reading.since)}" if reading.since is not None else ""
         old = f"; last known {text.age(reading.age(now))} ago" if reading.at is not None else ""
@@ -129,7 +129,7 @@ def _source(reading: Reading[Any], now: float) -> Span:
 
 
 def _faded(paragraphs: Iterable[Paragraph], old: bool) -> list[Paragraph]:
-    """Outdated paragraphs are muted, including warnings."""
+    """Return the paragraphs, muted if they are stale. That includes their warnings."""
     if not old:
         return list(paragraphs)
     return [Paragraph(tuple((words, Role.MUTED) for words, _ in p.line), p.indent) for p in paragraphs]
@@ -141,13 +141,13 @@ def _identity(row: MemberHealth) -> list[Paragraph]:
         titled("Member ID", member.hex_id),
         *titled_each("Client URLs", member.client_urls),
         *titled_each("Peer URLs", member.peer_urls),
-        titled("Votes", "no, a learner" if member.learner else "yes"),
+        titled("Voting", "no (learner)" if member.learner else "yes"),
     ]
 
 
 def _status(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
     if row.endpoint is None:
-        return [*heading("Status"), titled("", "It has no client URL that could be asked.", Role.MUTED)]
+        return [*heading("Status"), titled("", "It has no client URL to query.", Role.MUTED)]
     note, role = _source(row.endpoint.status, state.view.now)
     status = row.status
     if status is None:
@@ -158,7 +158,7 @@ def _status(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
         titled("Leader", f"{status.leader_id:x}" if status.leader_id else "none known"),
         titled(
             "Database",
-            f"{text.size(status.db_size)}, in use {text.size(status.db_in_use)} ({free:.0%} free inside)",
+            f"{text.size(status.db_size)}, in use {text.size(status.db_in_use)} ({free:.0%} unused)",
         ),
         *_size_pictures(state.view, status.db_size, row.quota),
         titled("Raft term", str(status.raft_term)),
@@ -170,12 +170,12 @@ def _status(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
         titled("Alarms", ", ".join(status.alarms) or "none"),
         *(titled_each("Errors", status.errors) if status.errors else []),
     ]
-    asked = titled("Asked through", _way(row.endpoint, state.view))
+    asked = titled("Queried via", _way(row.endpoint, state.view))
     return [*heading("Status", note, role), *_faded(rows, not row.current), asked]
 
 
 def _size_pictures(view: ClusterView, size: int, quota: int | None) -> Iterable[Paragraph]:
-    """Share of the quota, and size over the days with backups."""
+    """Render the share of the quota in use, and the size over the days that have backups."""
     if not quota:
         return (titled("Quota", "unknown"),)
     pictures = (("Quota", quota_bar(size, quota)), ("History", history(growth(view, size, quota))))
@@ -183,10 +183,10 @@ def _size_pictures(view: ClusterView, size: int, quota: int | None) -> Iterable[
 
 
 def _way(endpoint: EndpointView, view: ClusterView) -> str:
-    host = clean(view.speaking, 100) or "no host now"
+    host = clean(view.speaking, 100) or "no host at the moment"
     if endpoint.way is Transport.ETCDCTL:
-        return f"{host}, by etcdctl: {why_etcdctl(view)}"
-    return f"{host}, over a warm connection" if endpoint.way is Transport.PIPE else host
+        return f"{host}, using etcdctl: {why_etcdctl(view)}"
+    return f"{host}, over a persistent connection" if endpoint.way is Transport.PIPE else host
 
 
 def _latency(row: MemberHealth) -> list[Paragraph]:
@@ -194,7 +194,7 @@ def _latency(row: MemberHealth) -> list[Paragraph]:
         return []
     if row.endpoint.way is Transport.ETCDCTL and not row.endpoint.linearizable.samples:
         took = text.milliseconds(row.endpoint.took)
-        return [titled("quorum read", f"– no comparable time; etcdctl took {took} ms, connecting included")]
+        return [titled("quorum read", f"– not measured; etcdctl took {took} ms including connection setup")]
     out: list[Paragraph] = []
     for title, series in (("quorum read", row.endpoint.linearizable), ("local", row.endpoint.serializable)):
         numbers = "  ".join(
@@ -251,17 +251,18 @@ def _host(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
         out.append(titled("", clean(host.link.problem.message, 1000), Role.WARN))
     facts = host.facts.value
     note, role = _source(host.facts, now)
-    out.append(titled("Looked at", note, role))
+    out.append(titled("Last checked", note, role))
     if facts is None:
         return out
     if not facts.whole:
         key = WriteKey.BACKUP.shown(state.view.read_only)
-        out.append(titled("", f"Only etcd's pod is seen. To see backups and jobs, take a backup: {key}"))
+        note = f"Only etcd's pod is visible. To see backups and jobs, take a backup ({key})."
+        out.append(titled("", note))
     offset = facts.clock_offset
     rows = [
         _disk("Data disk", facts.data_disk),
         _disk("Backup disk", facts.backup_disk),
-        titled("Clock", "–" if offset is None else f"{offset:+.2f} s against ours"),
+        titled("Clock", "–" if offset is None else f"{offset:+.2f} s relative to this machine"),
         *titled_each("Manifests", facts.manifests),
     ]
     for n, certificate in enumerate(sorted(facts.certificates, key=lambda c: c.not_after)):
@@ -281,5 +282,10 @@ def _certificate(title: str, certificate: Certificate, now: float) -> Paragraph:
     left = certificate.not_after - now
     ends = time.strftime("%Y-%m-%d", time.gmtime(certificate.not_after))
     words = f"expired {text.age(-left)} ago" if left <= 0 else f"{text.age(left)} left"
-    role = Role.BAD if left <= 0 else Role.WARN if is_due(certificate, now) else Role.PLAIN
+    if left <= 0:
+        role = Role.BAD
+    elif is_due(certificate, now):
+        role = Role.WARN
+    else:
+        role = Role.PLAIN
     return titled(title, f"{ends}  {words}  {clean(certificate.path.rsplit('/', 1)[-1])}", role)

@@ -32,7 +32,8 @@ _STATES = {
     Cause.ASKING: ("…", Role.MUTED),
     Cause.WAITS: ("▲", Role.WARN),
     Cause.STARTING: ("…", Role.WARN),
-    **dict.fromkeys((Cause.EXPIRES, Cause.CLOCK_ALONE, Cause.DISK_FILLS), ("▲", Role.WARN)),  # not yet
+    # These causes have not made the member fail yet.
+    **dict.fromkeys((Cause.EXPIRES, Cause.CLOCK_ALONE, Cause.DISK_FILLS), ("▲", Role.WARN)),
 }
 _KEYS = {WayKind.REPAIR: WriteKey.REPAIR, WayKind.REPLACE: WriteKey.REPLACE}
 _SURE = {
@@ -43,12 +44,12 @@ _SURE = {
 
 
 def examined(seen: Examination, way: WayOn | None, *, read_only: bool = False) -> list[Paragraph]:
-    """The complete diagnosis. ``way``: the next step; None while the diagnosis is preliminary."""
+    """Render the complete diagnosis. ``next_step`` is None while the diagnosis is preliminary."""
     return [*verdict(seen, way, read_only), Paragraph(()), *_layers(seen.layers), *_evidence(seen)]
 
 
 def verdict(seen: Examination, way: WayOn | None, read_only: bool) -> list[Paragraph]:
-    """The cause, the next step, its command on a separate line, and the confidence."""
+    """Render the cause, the next step, its command on a line of its own, and the confidence."""
     key = _KEYS.get(way.kind) if way is not None and way.member_id == seen.member_id else None
     sign, role = _STATES.get(seen.cause, ("✗", _ROLES[seen.advice]))
     out = [Paragraph(((f"{sign} ", role), (clean(seen.trouble, 1000), Role.STRONG)), 2)]
@@ -56,9 +57,9 @@ def verdict(seen: Examination, way: WayOn | None, read_only: bool) -> list[Parag
         return out
     step: Line = (("  → ", Role.KEY), (clean(seen.step, 1000), Role.PLAIN))
     if key is not None and not read_only:
-        step += ((f"  {key.key}", Role.KEY), (": plan", Role.MUTED))
+        step += (("  Press ", Role.MUTED), (key.key, Role.KEY), (" for the plan.", Role.MUTED))
     elif key is not None and not seen.command:
-        step += ((f"  :help {key.page}", Role.KEY), (": how", Role.MUTED))
+        step += (("  See ", Role.MUTED), (f":help {key.page}", Role.KEY))
     out.append(Paragraph(step, 4))
     if seen.command:
         where = f"    on {clean(seen.host, 100)}" if seen.host else ""
@@ -71,7 +72,7 @@ def verdict(seen: Examination, way: WayOn | None, read_only: bool) -> list[Parag
 
 
 def log_lines(probe: Probe | None, pod: str) -> list[Paragraph]:
-    """The last lines of the newest etcd container's log, or the reason why it could not be read."""
+    """Render the last lines of the newest etcd container's log, or explain that it could not be read."""
     container = probe.own.container if probe is not None and probe.own is not None else None
     if container is not None and container.last_lines:
         return [Paragraph(((clean(line, 1000), Role.PLAIN),), 2) for line in container.last_lines]
@@ -79,20 +80,20 @@ def log_lines(probe: Probe | None, pod: str) -> list[Paragraph]:
         return [Paragraph((("Reading the log…", Role.MUTED),))]
     by_hand = f"oc logs -n openshift-etcd {clean(pod, 200)} -c etcd --tail 50"
     return [
-        Paragraph((("The log could not be read on the member's host. With oc:", Role.PLAIN),)),
+        Paragraph((("The log could not be read on the member's host. Read it with oc:", Role.PLAIN),)),
         Paragraph((("$ ", Role.MUTED), (by_hand, Role.STRONG)), 2),
     ]
 
 
 def list_accounts(audit: Audit | None, now: float) -> list[Paragraph]:
-    """The lists and writes that took the API servers the most time."""
+    """Render the list and write requests that took the API servers the most time, with their accounts."""
     if audit is None:
         return [Paragraph((("Reading the audit logs…", Role.MUTED),))]
     title = f"Lists and writes in {age(audit.span)} of the audit logs, read {age(now - audit.at)} ago"
     out = [Paragraph(((title if audit.requests else "The audit logs show no requests", Role.STRONG),))]
     out += [Paragraph((("? ", Role.WARN), (clean(why, 300), Role.PLAIN)), 2) for why in audit.unread]
     for one in audit.requests[:ACCOUNTS]:
-        share = f"{grouped(one.count):>6} × {one.verb} {one.resource}, {one.seconds:.1f} s in all"
+        share = f"{grouped(one.count):>6} × {one.verb} {one.resource}, {one.seconds:.1f} s in total"
         out += [Paragraph(((share, Role.PLAIN),), 9), Paragraph(((f"{'':9}{one.account}", Role.KEY),), 9)]
     return out
 
@@ -112,7 +113,7 @@ def _layers(layers: tuple[Layer, ...]) -> list[Paragraph]:
 
 
 def _evidence(seen: Examination) -> list[Paragraph]:
-    """Evidence of failed layers first, then of the others."""
+    """Render the further reasons, then the evidence of each layer, failed layers first."""
     out: list[Paragraph] = []
     reasons = list(seen.because[1:])
     if seen.case is not Case.NONE:

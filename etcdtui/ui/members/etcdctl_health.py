@@ -10,11 +10,11 @@ from etcdtui.ui.rendering.document_rows import failure
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted, plain
 from etcdtui.ui.widgets.clipboard import copy_text
 
-EXPLANATION = "“took” includes connecting: no latency of etcd."
+EXPLANATION = "“took” includes connection setup, so it is not etcd's latency."
 
 
 class HealthScreen(AskedScreen[tuple[str, str, str]]):
-    """The result is the host, the command lines, and their output."""
+    """Shows the output of etcdctl. The query returns the host, the command lines, and their output."""
 
     def question(self) -> Callable[[], tuple[str, str, str]]:
         return self.app.cluster.canonical_health
@@ -27,7 +27,7 @@ class HealthScreen(AskedScreen[tuple[str, str, str]]):
         if self.ended is None:
             state = f"running for {age(self.app.clock() - self.began)}"
         else:
-            state = f"took {self.ended - self.began:.1f} s altogether"
+            state = f"took {self.ended - self.began:.1f} s in total"
         where = f" on {clean(self.found[0], 100)}" if self.found else ""
         return ("etcdctl endpoint health", Role.STRONG), (f"{where} · {state}", Role.PLAIN)
 
@@ -40,7 +40,8 @@ class HealthScreen(AskedScreen[tuple[str, str, str]]):
             out += [Paragraph(plain(line), 2) for line in clean_lines(printed)]
             out += [Paragraph(()), Paragraph(muted(EXPLANATION))]
             if before:
-                out += [Paragraph(()), Paragraph(muted("By hand, run this before it (y copies all of it):"))]
+                note = "To run it by hand, run this first (press y to copy everything):"
+                out += [Paragraph(()), Paragraph(muted(note))]
                 out += [Paragraph(muted(f"$ {line}"), 2) for line in before]
         elif self.running:
             out.append(waiting("the host"))

@@ -12,8 +12,8 @@ from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted
 
 EXPLANATION = (
     "Each member hashes all its keys (HashKV) up to the same revision. Only members compacted at the same "
-    "revision can be compared. Different hashes: a member is damaged, clients read different data.",
-    "This reads all keys on each member: on a large database it takes seconds.",
+    "revision can be compared. If the hashes differ, a member is corrupt and clients read different data.",
+    "This reads all keys on each member, which takes several seconds on a large database.",
 )
 LOOKS = {
     Sameness.IDENTICAL: ("●", Role.GOOD),
@@ -23,18 +23,18 @@ LOOKS = {
 
 
 class HashesScreen(AskedScreen[Comparison]):
-    """Queries all voters."""
+    """Compares the key hashes of all voting members."""
 
     def question(self) -> Callable[[], Comparison]:
         return self.app.procedures.compare_hashes
 
     def title_line(self) -> Line:
         if self.ended is None:
-            state = f"asking all members for {age(self.app.clock() - self.began)}"
+            state = f"querying all members for {age(self.app.clock() - self.began)}"
         else:
             since = self.app.clock() - self.ended
             state = "live" if since < 1 else f"{age(since)} ago"
-        return ("Hashes of the keys", Role.STRONG), (f" · {state}", Role.PLAIN)
+        return ("Key hashes", Role.STRONG), (f" · {state}", Role.PLAIN)
 
     def paragraphs(self) -> list[Paragraph]:
         if self.found is not None:
@@ -49,7 +49,7 @@ class HashesScreen(AskedScreen[Comparison]):
 
 
 def compared(found: Comparison) -> list[Paragraph]:
-    """The verdict, then the result of each member."""
+    """Render the verdict, then the result of each member."""
     sign, role = LOOKS[found.sameness]
     verdict: Line = ((f"{sign} {found.sameness.value}  ", role), (clean(found.sentence, 4000), Role.PLAIN))
     rows = [_row(answer) for answer in found.answers]
@@ -59,7 +59,7 @@ def compared(found: Comparison) -> list[Paragraph]:
 def _row(answer: HashAnswer) -> Paragraph:
     name: Line = ((clean(answer.name, 200), Role.STRONG),)
     if answer.hash is None:
-        why = f"  could not be asked: {clean(answer.trouble) or 'no answer'}"
+        why = f"  query failed: {clean(answer.trouble) or 'no response'}"
         return Paragraph((("✗         ", Role.WARN), *name, (why, Role.WARN)), 10)
     at = "never compacted" if answer.compacted < 0 else f"compacted at {grouped(answer.compacted)}"
     return Paragraph(((f"{answer.hash:08x}  ", Role.KEY), *name, (f"  {at}", Role.PLAIN)), 10)

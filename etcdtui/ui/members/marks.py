@@ -1,4 +1,4 @@
-"""Marks for replacement. A mark changes nothing; the verdict on each is shown below the member table."""
+"""Members marked for replacement. A mark changes nothing; its verdict is shown below the member table."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, wrap
 from etcdtui.ui.screen_state import Mark, ScreenState
 
 SIGN = "x"  # before a marked member's name
-NAME = 60  # longest name, in characters
-REASON = 1200  # longest verdict, in characters
-EVERY = 20.0  # seconds between examinations of a marked member
+NAME = 60
+REASON = 1200
+EVERY = 20.0  # seconds between probes of a marked member
 
 
 class Marks:
@@ -24,9 +24,10 @@ class Marks:
 
     def __init__(self) -> None:
         self._names: dict[int, str] = {}
-        self._probes: dict[int, Probe] = {}  # their last examinations
-        self._asked: dict[int, float] = {}  # start of the last examinations, monotonic
-        self._under_way: set[int] = set()  # members that are examined now: a second probe could end first
+        self._probes: dict[int, Probe] = {}  # the latest probe of each member
+        self._asked: dict[int, float] = {}  # by the monotonic clock
+        # Not probed again meanwhile, as a second probe could finish first
+        self._under_way: set[int] = set()
 
     def turn(self, member_id: int, name: str) -> None:
         """Mark or unmark a member."""
@@ -39,7 +40,7 @@ class Marks:
         return member_id in self._names
 
     def let_go(self, view: ClusterView) -> Sequence[str]:
-        """Unmark members that are no longer in the list; returns their names."""
+        """Unmark the members that have left the member list, and return their names."""
         told = view.members.value
         if told is None:
             return ()
@@ -47,7 +48,9 @@ class Marks:
         return [self._names.pop(member_id) for member_id in list(self._names) if member_id not in there]
 
     def judged(self, view: ClusterView, now: float) -> tuple[Mark, ...]:
-        """Marks in the order of removal. ``now`` is epoch seconds."""
+        """Return the marks with their verdicts, in the order of removal. ``now`` is in seconds since the
+        epoch.
+        """
         turns = self._in_turn(view, now)
         goes = bool(turns) and self._may_go(view, turns[0], now)
         # If no member may be removed first, each is judged by itself, so
@@ -58,7 +61,7 @@ class Marks:
         )
 
     def to_examine(self, marks: Sequence[Mark], clock: float) -> Sequence[int]:
-        """Members whose examination is due; counts it as started."""
+        """Return the IDs of the members that are due for a probe, and record those probes as started."""
         due = [
             mark.member_id
             for mark in marks
@@ -76,7 +79,7 @@ class Marks:
             self._probes[member_id] = probe
 
     def _in_turn(self, view: ClusterView, now: float) -> tuple[int, ...]:
-        """The first removable member first, then the others in order."""
+        """Return the marked IDs in marking order, except that the first removable member moves to the front."""
         first = [one for one in self._names if self._may_go(view, one, now)][:1]
         return (*first, *(one for one in self._names if one not in first))
 
@@ -91,7 +94,7 @@ class Marks:
 
 
 def waiting(marks: Sequence[Mark]) -> str:
-    """A sentence about members that wait for the first; empty if there are none."""
+    """Say which members must wait for the first one. Return an empty string if there are none."""
     if len(marks) < 2:
         return ""
     names = [mark.name for mark in marks[1:]]
@@ -111,8 +114,11 @@ _LOOKS = {
 
 
 def foot(marks: Sequence[Mark], width: int, most: int) -> list[Line]:
-    """The verdicts in at most ``most`` lines: all in full, else only the first in full, else summaries. The
-    decision is never truncated; a hint shows where to find the reasons."""
+    """Render the verdicts in at most ``max_lines`` lines.
+
+    All are shown in full if they fit, else only the first, else only summaries. The decision itself is never
+    cut off, and a hint says where to find the reasons.
+    """
     full = [line for mark in marks for line in _in_full(mark, width)]
     first = [*_in_full(marks[0], width), *_briefly(marks[1:], width)]
     for lines in (full, first, _briefly(marks, width)):
@@ -130,17 +136,17 @@ def _in_full(mark: Mark, width: int) -> list[Line]:
     if judged.allowed:
         what = "removal" if judged.only_removed else "replacement"
         anyway = " anyway" if judged.standing is Standing.DISCOURAGED else ""
-        parts += [("  ", Role.PLAIN), ("X", Role.KEY), (f" plans its {what}{anyway}", Role.MUTED)]
+        parts += [("  Press ", Role.MUTED), ("X", Role.KEY), (f" to plan its {what}{anyway}.", Role.MUTED)]
     return wrap(tuple(parts), width, 4)
 
 
 def _briefly(marks: Sequence[Mark], width: int) -> list[Line]:
-    """Names grouped by verdict."""
+    """Render the names of the marked members, grouped by verdict."""
     out: list[Line] = []
     for word, alike in _by_word(marks).items():
         sign, role = _LOOKS[Standing(word)]
         names = ", ".join(mark.name for mark in alike)
-        more: Line = (("  :marks: why", Role.MUTED),)
+        more: Line = (("  see :marks", Role.MUTED),)
         out += wrap(((f"  {sign} {word}: ", role), (names, Role.PLAIN), *more), width, 4)
     return out
 
@@ -153,7 +159,7 @@ def _by_word(marks: Sequence[Mark]) -> dict[str, list[Mark]]:
 
 
 def marks_document(state: ScreenState) -> Document:
-    """All verdicts in full."""
+    """Return a document with all verdicts in full."""
     out: list[Paragraph] = []
     for mark in state.marks:
         judged = mark.judgement
@@ -163,7 +169,7 @@ def marks_document(state: ScreenState) -> Document:
         out += [Paragraph((("  ", Role.PLAIN), (clean(words, 4000), Role.PLAIN)), 2) for words in sentences]
         out.append(Paragraph(()))
     if not out:
-        how = HOW if state.read_only else "x on its row marks it."
+        how = HOW if state.read_only else "Press x on a member to mark it."
         out = [Paragraph(((f"No member is marked. {how}", Role.PLAIN),)), Paragraph(())]
     if not state.read_only:
         out.append(Paragraph(((WHAT, Role.MUTED),)))
@@ -171,6 +177,6 @@ def marks_document(state: ScreenState) -> Document:
 
 
 WHAT = (
-    "A mark changes nothing. X shows the plan for the first member that can be replaced; it takes a backup "
-    "and asks for the member's name before the removal. The others follow one at a time."
+    "A mark changes nothing. Press X to see the plan for the first member that can be replaced. It takes a "
+    "backup and asks for the member's name before the removal. The others follow one at a time."
 )

@@ -1,4 +1,4 @@
-"""Screen for one member: its diagnosis as answers arrive; its log and details on keys."""
+"""Screen for one member. It shows the diagnosis as results arrive, and the log and details on request."""
 
 from __future__ import annotations
 
@@ -28,12 +28,13 @@ from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.way_on import WayKind, WayOn
 
-EVERY = 20.0  # seconds between repeated examinations
-STALE = 6.0  # seconds after which partial results of a repetition replace the previous verdict
+EVERY = 20.0  # seconds between probes
+# after this time, the partial results of a new probe replace the previous diagnosis
+STALE = 6.0
 
 
 class Part(Enum):
-    """The displayed part."""
+    """What the member screen is showing."""
 
     DIAGNOSIS = "diagnosis"
     LOG = "log"
@@ -42,10 +43,10 @@ class Part(Enum):
 
 
 class MemberScreen(DocumentScreen, inherit_bindings=False):
-    """Examines the member when opened, on ``r``, and periodically."""
+    """Diagnoses the member when the screen opens, when r is pressed, and at intervals."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
-        *keys.MEMBER,  # what helps comes first in the footer
+        *keys.MEMBER,  # the keys that repair come first in the footer
         keys.COPY,
         keys.BACK,
         keys.HELP,
@@ -59,10 +60,10 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         self.member_id = member_id
         self._state = state
         self._probe: Probe | None = None  # the displayed one
-        self._part: Probe | None = None  # partial results of a repetition
+        self._part: Probe | None = None  # of a repeated probe
         self._began = self.app.clock()
-        self._ended: float | None = None  # None while an examination is running
-        self._responded = self._responds(state)  # when the examination started
+        self._ended: float | None = None  # None while a probe is running
+        self._responded = self._responds(state)  # when the probe started
         self._error: EtcdTuiError | None = None
 
     def on_mount(self) -> None:
@@ -71,8 +72,10 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         self._examine()
 
     def on_screen_resume(self) -> None:
-        """Drop a verdict from before another screen: a repair there may have ended its cause, or replaced
-        the member."""
+        """Discard a diagnosis from before another screen was opened.
+
+        A repair on that screen may have fixed the cause or replaced the member.
+        """
         state = self.app.state
         members = state.health.members if state is not None else ()
         if self._ended is not None and members and all(r.member.id != self.member_id for r in members):
@@ -101,17 +104,17 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         return [*super().list_explained(), *keys.MEMBER]
 
     def action_show(self, part: str) -> None:
-        """Show a part; the same key returns to the diagnosis."""
+        """Show a tab. Pressing the same key again returns to the diagnosis."""
         self.turn_to(Part.DIAGNOSIS if self.part is Part(part) else Part(part))
 
     def action_audit(self) -> None:
-        """The audit logs are large, and read only for this key."""
+        """Show the busiest accounts. The audit logs are large, so they are read only on this request."""
         self.action_show(Part.ACCOUNTS.value)
         if self.part is Part.ACCOUNTS:
             self._ask(self.app.cluster.read_audit)
 
     def _ask(self, question: Callable[[], None]) -> None:
-        """Its answer arrives in the view."""
+        """Run a blocking query in a thread. Its result arrives as part of the cluster view."""
         in_background(self.app, question, lambda _: None, self._failed, name="profile")
 
     def turn_to(self, part: Part) -> None:
@@ -130,10 +133,13 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
             super().action_copy()
 
     def show_state(self, state: ScreenState) -> None:
-        """The diagnosis is of now, even if the dashboard is paused."""
-        self._state = state = state if state.held is None else self.app.look()
+        """Show the diagnosis for the current state, even if the dashboard is paused."""
+        if state.held is not None:
+            state = self.app.look()
+        self._state = state
         if not self.running and self._responds(state) != self._responded:
-            self._probe = None  # the member stopped or returned: the former verdict is wrong
+            # The member has stopped or come back, so the old diagnosis is wrong
+            self._probe = None
             self._examine()
         else:
             super().show_state(state)
@@ -144,7 +150,7 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
 
     def _tick(self) -> None:
         if not (self.is_active or isinstance(self.app.screen, ModalScreen)):
-            return  # covered by another page: no host is asked
+            return  # do not query the hosts while another page is on top
         if self._ended is not None and self.app.clock() - self._ended >= EVERY:
             self._examine()
             return
@@ -166,7 +172,7 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         self._show()
 
     def _heard(self, probe: Probe) -> None:
-        """A partial result. The previous complete one stays, unless the rest takes long."""
+        """Take in a partial result. The previous complete one stays on the screen unless the rest is slow."""
         if not self.running:
             return
         if self._probe is not None and self._probe.complete:
@@ -179,7 +185,8 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         self._probe, self._part, self._ended = probe, None, self.app.clock()
         row = self._state.health.member(self.member_id)
         if row is not None and row.well:
-            self._ask(self.app.cluster.profile)  # it may be slow below the limits at which a probe takes one
+            # The member may be slow without reaching the limits at which a probe collects a profile.
+            self._ask(self.app.cluster.profile)
         self._show()
 
     def _failed(self, error: EtcdTuiError) -> None:
@@ -226,7 +233,8 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
             way.member_id == self.member_id and seen.repairable == (way.kind is WayKind.REPAIR)
         ):
             return seen
-        return replace(seen, step=way.sentence, command="")  # its usual treatment is not possible now
+        # The usual remedy is not possible at the moment
+        return replace(seen, step=way.sentence, command="")
 
     def _progress(self) -> str:
         if self._ended is None:

@@ -9,11 +9,11 @@ from etcdtui.ui.procedure.run_state import ShownRun
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, spread, wrap
 from etcdtui.ui.rendering.symbols import sign_of
 
-WHY = {Choice.SKIP: "Why is this step skipped?", Choice.BREAK: "Why is this lock broken?"}
+WHY = {Choice.SKIP: "Why are you skipping this step?", Choice.BREAK: "Why are you breaking this lock?"}
 
 
 def title(run: ShownRun, width: int) -> list[Line]:
-    """The procedure and its progress."""
+    """Render the procedure's title and its progress."""
     name: Line = ((clean(run.procedure.title, 200), Role.STRONG),)
     return [line for part in spread(name, (_state(run),), width) for line in wrap(part, width, 2)]
 
@@ -24,7 +24,7 @@ def _state(run: ShownRun) -> Span:
         sign, role = sign_of(run.finished)
         return f"{sign} {run.finished.word} · {age(run.elapsed)}", role
     if not run.started:
-        return "interrupted before" if run.resumed else "plan · nothing has run", Role.MUTED
+        return "interrupted earlier" if run.resumed else "plan · nothing has run", Role.MUTED
     if step is None:
         return "starting", Role.ADVICE
     place = f"step {run.number(step)} of {len(run.phases)} · "
@@ -36,7 +36,7 @@ def _state(run: ShownRun) -> Span:
 
 
 def kind_of_banner(run: ShownRun) -> str:
-    """The banner's colour: waiting, bad, done, or none."""
+    """Return the style that colours the banner: "waiting", "bad" or "done"."""
     if run.finished is not None:
         if run.finished.left:
             return "waiting"  # amber: something remains to be done
@@ -50,7 +50,7 @@ def kind_of_banner(run: ShownRun) -> str:
 
 
 def banner(run: ShownRun, width: int) -> list[Line]:
-    """Empty if there is nothing to decide."""
+    """Render the warning, question, failure or result of a run. Return nothing if it needs no attention."""
     if run.finished is not None:
         sign, role = sign_of(run.finished)
         return _wrap_sentence(((f"{sign} ", role), (clean(run.finished.sentence, 4000), Role.STRONG)), width)
@@ -72,21 +72,21 @@ def banner(run: ShownRun, width: int) -> list[Line]:
 def _before(run: ShownRun, width: int) -> list[Line]:
     made = run.procedure
     if run.resumed:
-        words = "Interrupted earlier: what is done stays done and is not repeated."
+        words = "This run was interrupted. Completed steps are kept and will not be repeated."
         return _wrap_sentence((("⏸ ", Role.WARN), (words, Role.STRONG)), width)
     if not made.warning:
         return []
     lines = _wrap_sentence(
         (("▲ NOT RECOMMENDED: ", Role.WARN), (clean(made.warning, 1000), Role.WARN)), width
     )
-    return [*lines, *command_lines(made.instead, width, "y copies it")] if made.instead else lines
+    return [*lines, *command_lines(made.instead, width, "y to copy")] if made.instead else lines
 
 
 def command_lines(command: ManualCommand, width: int, more: str = "") -> list[Line]:
-    """A command on its own line, ready to copy, with its host on the right."""
+    """Render a command on its own line, ready to copy, with its host on the right."""
     left: Line = (("  $ ", Role.MUTED), (clean(command.command, 2000), Role.STRONG))
-    where = f"on {clean(command.host, 100)}" if command.host else "where oc runs"
-    right: Line = ((f"{where}{f' · {more}' if more else ''}", Role.MUTED),)
+    where = f"on {clean(command.host, 100)}" if command.host else "where you run oc"
+    right: Line = ((f"{where} · {more}" if more else where, Role.MUTED),)
     lines = spread(left, right, width)
     if len(lines) == 1:
         return lines
@@ -98,7 +98,7 @@ def _wrap_sentence(line: Line, width: int) -> list[Line]:
 
 
 def by_human(run: ShownRun) -> bool:
-    """Whether the current step waits for a manual action."""
+    """Return whether the current step is waiting for the user to do something by hand."""
     step = run.current
     return (
         step is not None

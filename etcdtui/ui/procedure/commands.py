@@ -16,18 +16,18 @@ MAX_LIST_LINES = 7  # of several commands
 
 
 def command_of(step: Step) -> str:
-    """The exact command, as typed in a shell."""
+    """Return the step's exact command, as it would be typed in a shell."""
     return shlex.join(step.argv)
 
 
 def render_gate_commands(procedure: Procedure, step: Step, gate: Gate, width: int) -> list[Line]:
-    """The essential command, or else the exact ones that the answer starts, as many as fit."""
+    """Render the gate's key command, or else as many of the commands that confirming runs as fit."""
     details_key = "tab, d" if gate.kind is GateKind.PHRASE else "d"
     if gate.command:
         return command_lines(ManualCommand(gate.command, step.host), width, f"{details_key}: full command")
     confirmed_steps = list_confirmed_steps(procedure, step)
     if not confirmed_steps:
-        return [(("  This answer starts no command.", Role.MUTED),)]
+        return [(("  Confirming runs no command.", Role.MUTED),)]
     lines: list[Line] = []
     for position, confirmed in enumerate(confirmed_steps):
         command = _render_command(confirmed, width, details_key)
@@ -45,7 +45,7 @@ def _render_command(step: Step, width: int, details_key: str) -> list[Line]:
         if not isinstance(step.action, LocalWork):
             return []
         title = (f"  {clean(step.title, 200)}", Role.STRONG)
-        return wrap((title, ("  by etcdtui itself, without a command", Role.MUTED)), width, 4)
+        return wrap((title, ("  done by etcdtui itself, without a command", Role.MUTED)), width, 4)
     shown = command_line(step.argv)
     lines = command_lines(ManualCommand(shown, step.host), width)
     if len(lines) <= MAX_COMMAND_LINES + 1 and shown == command_of(step):

@@ -1,5 +1,7 @@
-"""Controls the single active procedure: plan, show, start, answer, cancel. Its
-screen may be closed and reopened."""
+"""Controls the one active procedure: plans, shows, starts, answers and cancels it.
+
+The procedure's screen can be closed and reopened at any time.
+"""
 
 from __future__ import annotations
 
@@ -28,12 +30,12 @@ if TYPE_CHECKING:
     from etcdtui.ui.procedure.screen import ProcedureScreen
 
 
-SOON = 0.3  # seconds after which the user needs feedback to a key
+SOON = 0.3  # after this time, a key press needs visible feedback
 UNCLEAR_RUN_NOTICE_SECONDS = 30.0  # long enough to copy its command
 
 
 class Control:
-    """Belongs to the app, not to a screen, because a run continues when its screen is closed."""
+    """Controls the active run. The app owns it, because a run continues when its screen is closed."""
 
     def __init__(self, app: BaseApp, dashboard: DashboardScreen) -> None:
         self.app, self.procedures, self.dashboard = app, app.procedures, dashboard
@@ -41,11 +43,11 @@ class Control:
         self._events: deque[tuple[ShownRun, Event]] = deque()  # filled from any thread
         self.started: deque[history.Event] = deque(maxlen=history.MOST_EVENTS)  # for the graphs
         self._planning = False
-        self._announced = False  # the notification about planning is visible
-        self._unseen = False  # it ended while its screen was closed
-        self._earlier: Sequence[Interrupted] = ()  # interrupted runs still to ask about
-        self._asking = False  # the list of interrupted runs is being read
-        self._wanted = False  # requested by the user, who also needs to know if there is none
+        self._announced = False
+        self._unseen = False  # the run finished while its screen was closed
+        self._earlier: Sequence[Interrupted] = ()  # runs still to prompt about
+        self._asking = False
+        self._wanted = False  # if so, also report that nothing was interrupted
 
     @property
     def running(self) -> bool:
@@ -53,24 +55,24 @@ class Control:
 
     @property
     def idle(self) -> bool:
-        """Whether no procedure is running, being planned, visible, or waiting for a question."""
+        """Whether no procedure is running, being planned or on screen, and no resume prompt is pending."""
         return not (self.running or self._planning or self._earlier or self._asking or self._screen())
 
     def lines(self, width: int) -> list[Line]:
-        """For the dashboard: the planned or running procedure, or one that ended unseen."""
+        """Render the dashboard's line for a run that is being planned, is running, or has finished unseen."""
         if self._planning:
             return [(("● ", Role.ADVICE), ("Planning…", Role.STRONG))]
         if self.run is None or not (self.run.running or self._unseen):
             return []
-        # Read-only mode refuses b, and leaves only maintenance to run.
+        # Read-only mode disables b, and maintenance (m) is the only procedure that it can run.
         return [self.run.line(width, "m" if self.app.cluster.read_only else "b")]
 
     def shows(self, finding: Finding) -> bool:
-        """Whether it is about the lock of the procedure that runs here, which has a line of its own."""
+        """Return whether the finding is about the lock of our own run, which already has its own line."""
         return self.run is not None and self.run.running and finding.key == f"lock-{self.run.procedure.id}"
 
     def reopen(self) -> bool:
-        """Show the procedure that the dashboard's line is about; False if there is none."""
+        """Show the run that the dashboard's status line refers to. Return False if there is none."""
         if not (self.running or self._unseen):
             return False
         self.show()
@@ -79,15 +81,19 @@ class Control:
     def plan(
         self, request: Callable[[], PlanRequest], then: Callable[[Procedure], Procedure] = lambda made: made
     ) -> None:
-        """Plan a procedure and show it; a running one takes precedence. Both functions are called in
-        another thread; ``then`` may change the plan."""
+        """Plan a procedure and show it. If one is already running, show that instead.
+
+        ``make_request`` and ``adjust_plan`` are called in another thread.
+        """
         self._plan(lambda: then(self.procedures.plan(request())), "plan")
 
     def _plan(
         self, plan: Callable[[], Procedure], name: str, *, past: Sequence[StepChanged] | None = None
     ) -> None:
-        """Plan one procedure at a time, and none while another runs: that one is shown. ``past`` is for a
-        resumed run; ``plan`` fills it with the steps that are already settled."""
+        """Start planning in a thread, unless planning is in progress. If a procedure is running, show it.
+
+        ``completed_steps`` is given for a resumed run, and ``make_plan`` fills it.
+        """
         if self.running:
             self.show()
         elif not self._planning:
@@ -99,7 +105,7 @@ class Control:
             in_background(self.app, plan, shown, self._not_planned, name=name)
 
     def _say_that_it_plans(self) -> None:
-        """Notify where the dashboard, which shows it at once, is not visible."""
+        """Show a "Planning…" notification, for screens that hide the dashboard's status line."""
         if self._planning:
             self._announced = True
             self.app.notify("Planning…", timeout=60, markup=False)
@@ -125,7 +131,7 @@ class Control:
         self.dashboard.show_running(self.lines)
 
     def start(self, run: ShownRun) -> None:
-        """Start the plan, if it is the one that was shown."""
+        """Start the run, if it is the one that was shown and has not started yet."""
         if run is not self.run or run.started:
             return
         run.start()
@@ -162,14 +168,14 @@ class Control:
             self._moved()
 
     def drain(self) -> bool:
-        """Apply the engine's queued events; returns True if they ended the run."""
+        """Apply the engine's queued events, and return True if they finished the run."""
         run = self.run
         ended = run is None or run.finished is not None
         while self._events:
             told, event = self._events.popleft()
             told.apply(event)
             self._answer_for_the_user(told, event)
-        # seen on its screen, the end is no news any more
+        # The dashboard shows the result only if the user has not seen it on the run's own screen.
         if run is not None and run.finished is not None and not ended:
             self.app.cluster.refresh()
             self._unseen = not self._screen()
@@ -179,7 +185,7 @@ class Control:
         return not ended and run is not None and run.finished is not None
 
     def ask_about_interrupted(self, *, wanted: bool = False) -> None:
-        """Ask about interrupted runs, at the start and on request."""
+        """Look for interrupted runs in the background, and prompt about them. Runs at startup and on request."""
         if self.running:
             self.show()
         elif not self._asking:
@@ -201,7 +207,7 @@ class Control:
         self.app.push_screen(
             AskScreen(
                 f"{self.run.procedure.title} is still running.",
-                ("Commands on hosts continue. The next start of etcdtui offers to resume.",),
+                ("Commands on the hosts keep running. You can resume the next time you start etcdtui.",),
                 (Option("stay", "s", "Stay"), Option("leave", "l", "Quit anyway", dangerous=True)),
                 title="Quit?",
             ),
@@ -209,7 +215,7 @@ class Control:
         )
 
     def _read_changes(self, run: ShownRun) -> None:
-        """Read the remaining changes of an unfinished restore from its record."""
+        """Read from the journal which changes an unfinished restore has left behind."""
         if run.changed is not None:
             return
         run.changed = ()
@@ -231,7 +237,7 @@ class Control:
         self.app.post_message(ProcedureMoved())
 
     def _answer_for_the_user(self, run: ShownRun, event: Event) -> None:
-        """Confirm a cancellation for the user, who has already confirmed it on the screen."""
+        """Answer the engine's question whether to stop, since the user has already confirmed that."""
         if run is not self.run or not run.cancelling or not isinstance(event, StepChanged):
             return
         asked = event.state is StepState.WAITING and set(event.choices) == {Choice.STOP, Choice.WAIT}
@@ -283,11 +289,13 @@ class Control:
         if self._wanted and not runs:
             self.app.notify("No interrupted procedure.", timeout=4, markup=False)
         self._wanted = False
-        self.app.update_state()  # asks about them, or about what comes next
+        self.app.update_state()  # opens the next prompt that is due
 
     def ask_about_the_next(self) -> None:
-        """Ask about the first interrupted run when nothing else is active; the
-        others follow, unless it is resumed."""
+        """Prompt about the first interrupted run once nothing else is active.
+
+        Prompts for the other runs follow, unless the user resumes this one.
+        """
         from etcdtui.ui.dialogs.question import AskScreen, Option
 
         if not self._earlier or self.running or self._planning or self._screen() or self.app.busy:
@@ -296,7 +304,7 @@ class Control:
         self._earlier = ()
         sentences = [first.truth] if first.truth else []
         if first.truth and not first.recorded:  # a recorded state may be outdated
-            sentences = [f"What is true now: {first.truth}"]
+            sentences = [f"Current state: {first.truth}"]
         if rest:
             sentences.append(f"{len(rest)} more after this one.")
         read_only = self.app.cluster.read_only
@@ -304,12 +312,12 @@ class Control:
         if not (read_only and first.locked):
             options.append(Option("abandon", "a", "Abandon…"))
         if read_only:
-            sentences.append("Read-only: to resume it, start without --read-only.")
+            sentences.append("To resume it, start etcdtui without --read-only.")
         else:
             options.append(Option("resume", "r", "Resume"))
         if first.puts_back and not read_only:
-            options.insert(2, Option("put-back", "p", "Put all back…"))
-            sentences.append("What it moved away can be put back.")
+            options.insert(2, Option("put-back", "p", "Undo…"))
+            sentences.append("The files that it moved can be moved back.")
 
         def chosen(choice: str | None) -> None:
             if choice == "resume":
@@ -355,6 +363,6 @@ class Control:
 
     def _abandoned(self, run: Interrupted, rest: Sequence[Interrupted]) -> None:
         if run.puts_back:
-            words = "What it moved away stays there. :undo puts everything back."
+            words = "The files that it moved stay where they are. Use :undo to move them back."
             self.app.notify(words, timeout=12, markup=False)
         self._interrupted(rest)

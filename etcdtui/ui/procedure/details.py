@@ -19,12 +19,12 @@ from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.rendering.symbols import STEP, WARNED, sign_of
 from etcdtui.ui.widgets.clipboard import copy_text
 
-OUTPUT = 200  # last lines of output that are shown
-LABEL = 9  # width of a label, in cells
+OUTPUT = 200
+LABEL = 9  # cells
 
 
 def details(run: ShownRun, phase: Phase) -> list[Paragraph]:
-    """Every step of one phase; the first phase includes the reasons of the plan."""
+    """Render every step of a phase. The first phase also includes the reasons for the plan."""
     out: list[Paragraph] = []
     ended, current = run.finished, run.current
     if ended is not None and current in phase.steps and ended.sentence != run.records[current.key].sentence:
@@ -58,9 +58,9 @@ def _step(run: ShownRun, step: Step) -> list[Paragraph]:
         out.append(_labelled("host", f"{clean(step.host, 200)}{job}"))
     if step.argv:
         out.append(_labelled("command", clean(command_of(step), 8000), Role.STRONG))
-    out += [_labelled("you run", clean(one.command, 2000), Role.STRONG) for one in step.by_hand]
+    out += [_labelled("you run", clean(manual.command, 2000), Role.STRONG) for manual in step.by_hand]
     if step.gate.kind is GateKind.CONFIRM:
-        out.append(_labelled("asks", clean(step.gate.prompt) or "enter"))
+        out.append(_labelled("confirm", clean(step.gate.prompt) or "press Enter"))
     elif step.gate.kind is GateKind.PHRASE:
         out.append(_labelled("you type", clean(step.gate.phrase)))
     if step.action is None and step.gate.kind is not GateKind.NONE:
@@ -72,7 +72,7 @@ def _step(run: ShownRun, step: Step) -> list[Paragraph]:
         if change.undo:
             out.append(_labelled("undo", clean(change.undo, 1000), Role.STRONG))
     if step.cancel:
-        out.append(_labelled("stopping", clean(step.cancel, 1000)))
+        out.append(_labelled("on stop", clean(step.cancel, 1000)))
     if step.verify and step.verify.usual_seconds:
         out.append(_labelled("takes", f"up to {age(step.verify.usual_seconds)}"))
     if record.output:
@@ -83,11 +83,11 @@ def _step(run: ShownRun, step: Step) -> list[Paragraph]:
 def _describe_action(step: Step) -> str:
     if not step.argv:
         return clean(step.title, 200)
-    return clean(f"{step.host or 'where oc runs'}: {command_of(step)}", 8000)
+    return clean(f"{step.host or 'where you run oc'}: {command_of(step)}", 8000)
 
 
 def output(run: ShownRun, step: Step) -> list[Paragraph]:
-    """The last output of its command."""
+    """Render the last lines of output of the step's command."""
     return [
         Paragraph((("│ ", Role.MUTED), (line, Role.WARN if stderr else Role.PLAIN)), 2)
         for line, stderr in run.records[step.key].output[-OUTPUT:]
@@ -99,7 +99,7 @@ def _labelled(label: str, words: str, role: Role = Role.PLAIN) -> Paragraph:
 
 
 class DetailsScreen(TextPage):
-    """One phase, updated while it runs."""
+    """Shows the details of one phase, and updates them while it runs."""
 
     BINDINGS: ClassVar[list[BindingType]] = [keys.COPY, keys.BACK, keys.HELP_HIDDEN]
 

@@ -12,16 +12,16 @@ from etcdtui.ui.procedure.commands import command_of, render_gate_commands
 from etcdtui.ui.procedure.run_state import ShownRun, StepRecord
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, first_of, wrap
 
-LABEL = 9  # width of a label, in cells
-BAR = 30  # width of the progress bar, in cells
+LABEL = 9  # cells
+BAR = 30  # cells
 SETTLED = (StepState.DONE, StepState.SKIPPED)
 
 CHOICES = {
     Choice.RETRY: ("r", "Retry the step"),
     Choice.WAIT: ("w", "Keep waiting"),
-    Choice.SKIP: ("x", "Skip the step; asks for the reason"),
-    Choice.BREAK: ("b", "Break the lock; asks for the reason"),
-    Choice.STOP: ("s", "Stop here; what is done stays as it is"),
+    Choice.SKIP: ("x", "Skip the step (asks for a reason)"),
+    Choice.BREAK: ("b", "Break the lock (asks for a reason)"),
+    Choice.STOP: ("s", "Stop here and keep the changes made so far"),
 }
 
 STILL = "The checks are still running: nothing has been confirmed."
@@ -30,7 +30,11 @@ STILL = "The checks are still running: nothing has been confirmed."
 def facts(
     run: ShownRun, width: int, height: int, *, reasoning: Choice | None = None, said: str = ""
 ) -> list[Line]:
-    """At most ``height`` lines, with an empty one above, and one below unless an input field follows."""
+    """Render the facts in at most ``height`` lines, including a blank line above.
+
+    A blank line is also added below, unless an input field follows. ``reason_for`` is the choice whose reason
+    is being typed.
+    """
     typed = reasoning is not None or GateKind.PHRASE in {run.gate.kind, run.ahead.kind}
     lines = _facts(run, width, reasoning)
     if said:
@@ -38,17 +42,18 @@ def facts(
     margin = [()] if lines and not typed else []
     decisive = _render_confirmation(run, width) if reasoning is None else []
     room = height - 1 - len(margin)
-    if len(lines) > room:  # the command and what is to be typed come last, and are cut last
+    # The command and the prompt are at the end, and are the last to be cut
+    if len(lines) > room:
         kept = decisive[-max(1, room - 1) :]
         lines = [*shorten(lines[: len(lines) - len(kept)], room - len(kept)), *kept]
     return [(), *lines, *margin]
 
 
 def shorten(lines: list[Line], height: int) -> list[Line]:
-    """If they are more than ``height``, the last one that is shown says where the rest is."""
+    """Cut the lines to ``height``. If any are dropped, the last line says where to find them."""
     if len(lines) <= height:
         return lines
-    return [*lines[: max(0, height - 1)], (("  … the details (d) have the rest", Role.MUTED),)]
+    return [*lines[: max(0, height - 1)], (("  … press d for the rest", Role.MUTED),)]
 
 
 def _facts(run: ShownRun, width: int, reasoning: Choice | None) -> list[Line]:
@@ -60,7 +65,7 @@ def _facts(run: ShownRun, width: int, reasoning: Choice | None) -> list[Line]:
     if step is None:
         return [(("Starting…", Role.MUTED),)]
     if reasoning is not None:
-        return [((f"{WHY[reasoning]} ", Role.STRONG), ("enter sends it", Role.MUTED))]
+        return [((f"{WHY[reasoning]} ", Role.STRONG), ("Press Enter to submit.", Role.MUTED))]
     gate = run.gate
     if gate.kind is not GateKind.NONE:
         basis = labelled(gate.refresh().facts, width) or _render_instructions(step, gate, width)
@@ -93,21 +98,17 @@ def _summary(run: ShownRun, width: int) -> list[Line]:
 
 
 def labelled(told: Labelled, width: int) -> list[Line]:
-    """Each line with its label in a separate column; at most two lines."""
+    """Render each fact in at most two lines, with its label in a separate column."""
     indent = max(LABEL, *(len(label) + 2 for label, _ in told)) if told else LABEL
-    return [
-        line
-        for label, words in told
-        for line in first_of(
-            wrap(((f"{label:<{indent}}", Role.MUTED), (clean(words, 1000), Role.PLAIN)), width, indent),
-            2,
-            width,
-        )
-    ]
+    lines: list[Line] = []
+    for label, words in told:
+        line = ((f"{label:<{indent}}", Role.MUTED), (clean(words, 1000), Role.PLAIN))
+        lines += first_of(wrap(line, width, indent), 2, width)
+    return lines
 
 
 def _render_instructions(step: Step, gate: Gate, width: int) -> list[Line]:
-    """For a question about what the user does or checks by hand: the step's reason says how."""
+    """Render the step's reason as instructions, if the user has to do or check something by hand."""
     by_hand = step.action is None or isinstance(step.action, ManualTask)
     if not by_hand or step.ask is not None or step.why == gate.prompt:
         return []
@@ -115,7 +116,7 @@ def _render_instructions(step: Step, gate: Gate, width: int) -> list[Line]:
 
 
 def _render_confirmation(run: ShownRun, width: int) -> list[Line]:
-    """The commands of the present gate, and what is to be typed; empty without a gate."""
+    """Render the commands of the current gate and the phrase to type. Return nothing if there is no gate."""
     step, gate = run.current, run.gate
     if step is None or gate.kind is GateKind.NONE:
         return []
@@ -124,19 +125,19 @@ def _render_confirmation(run: ShownRun, width: int) -> list[Line]:
         typed: Line = (
             ("Type ", Role.PLAIN),
             (clean(gate.phrase), Role.KEY),
-            (" and press enter:", Role.PLAIN),
+            (" and press Enter:", Role.PLAIN),
         )
         lines += [*([()] if lines else []), typed]
     return lines
 
 
 def _stuck(run: ShownRun, step: Step, width: int) -> list[Line]:
-    """The possible answers with their keys; before them manual commands."""
+    """Render the commands to run by hand, if any, then the possible answers with their keys."""
     lines: list[Line] = []
     if by_human(run):
         lines += [line for command in step.by_hand for line in command_lines(command, width)]
         record = run.records[step.key]
-        if record.awaiting not in record.sentence:  # else the banner has it
+        if record.awaiting not in record.sentence:  # otherwise the banner already shows it
             lines += [*([()] if lines else []), *_awaited(record, width)]
     choices = [(key, words) for choice, (key, words) in CHOICES.items() if choice in run.choices()]
     if lines and choices:
@@ -147,12 +148,12 @@ def _stuck(run: ShownRun, step: Step, width: int) -> list[Line]:
 
 
 def _ahead(gate: Gate, width: int) -> list[Line]:
-    """The upcoming question, while its checks are still running."""
+    """Render the upcoming question while its checks are still running."""
     if gate.kind is GateKind.PHRASE:
         words: Line = (
-            ("Checking. You may type ", Role.PLAIN),
+            ("Checking. You can type ", Role.PLAIN),
             (clean(gate.phrase), Role.KEY),
-            (" now, and press enter when it is asked for.", Role.PLAIN),
+            (" now, and press Enter when prompted.", Role.PLAIN),
         )
     else:
         words = ((f"{clean(gate.prompt, 600)} ".lstrip(), Role.PLAIN), ("Checking first…", Role.WARN))
@@ -160,7 +161,7 @@ def _ahead(gate: Gate, width: int) -> list[Line]:
 
 
 def _progress(run: ShownRun, step: Step, width: int) -> list[Line]:
-    """The step, its progress, what it waits for, and its command."""
+    """Render the running step, its progress, what it is waiting for, and its command."""
     record = run.records[step.key]
     head: Line = (
         ("● ", Role.ADVICE),
@@ -186,10 +187,11 @@ def _awaited(record: StepRecord, width: int) -> list[Line]:
 
 
 def _bytes(step: Step, record: StepRecord) -> Line:
-    """Bytes transferred, total, rate, and time left."""
+    """Render the bytes transferred, the total, the rate and the time left."""
     measured = record.measured or 0
     expected = step.action.expected if isinstance(step.action, HostJob) else None
-    total, about = record.total or expected or 0, "" if record.total else "about "
+    total = record.total or expected or 0
+    about = "" if record.total else "about "
     spans: list[Span] = [("  ", Role.PLAIN)]
     if total:
         share = min(1.0 if record.total else 0.99, measured / total)
@@ -209,7 +211,7 @@ def _bytes(step: Step, record: StepRecord) -> Line:
 
 
 def copied(run: ShownRun, steps: tuple[Step, ...]) -> str:
-    """The text to copy: the alternative command, manual commands, or the exact ones."""
+    """Return the text for the clipboard: the alternative command, the manual commands, or the exact ones."""
     if not run.started and run.procedure.instead is not None:
         return run.procedure.instead.command
     by_hand = [one.command for step in steps for one in step.by_hand]

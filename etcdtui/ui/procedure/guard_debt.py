@@ -1,4 +1,4 @@
-"""Prompt for a quorum guard that an earlier run left off: at the start, and on request."""
+"""Prompts about a quorum guard that an earlier run left off, at startup and on request."""
 
 from __future__ import annotations
 
@@ -17,31 +17,34 @@ if TYPE_CHECKING:
 
 
 class GuardReminders:
-    """Belongs to the app. Asks after resumable runs, because those turn the guard on themselves."""
+    """Prompts the user to turn the quorum guard back on.
+
+    It waits for the prompts about resumable runs, because a resumed run turns the guard on itself.
+    """
 
     def __init__(self, app: BaseApp, control: Control) -> None:
         self.app, self.control = app, control
-        self._due = True  # the question is still due
-        self._wanted = False  # requested by the user, who also needs to know if there is none
+        self._due = True
+        self._wanted = False  # if so, also report that the quorum guard is on
 
     def look_again(self) -> None:
-        """Ask again later: a run has ended, and the guard may be off."""
+        """Check again later, because a run has finished and may have left the quorum guard off."""
         self._due = True
 
     def again(self) -> None:
-        """Ask now, on the user's request."""
+        """Check now, at the user's request."""
         self._wanted = True
         self._read()
 
     def ask(self) -> None:
-        """Ask when nothing else is active, and the API has had time to show whether the guard is off."""
+        """Check once nothing else is active and the API has had time to report the quorum guard's state."""
         idle = self.control.idle and not self.app.busy
         if self._due and idle and begun(self.app.cluster.view()):
             self._read()
 
     def _read(self) -> None:
         self._due = False
-        in_background(self.app, self.app.procedures.debts, self._told, self.app.tell, name="debts")
+        in_background(self.app, self.app.procedures.debts, self._told, self.app.tell, name="quorum-guard")
 
     def _told(self, debts: Sequence[GuardReminder]) -> None:
         from etcdtui.procedures.replace.guard_debt import back_on, by_others
@@ -61,13 +64,12 @@ class GuardReminders:
         if not wanted and (self.app.busy or not self.control.idle):
             self._due = True
             return
-        debt = debts[0]  # turning the guard on settles all of them
-        sentences = ["A rollout can break quorum until it is on again."]
+        debt = debts[0]  # turning the quorum guard on resolves all of them
+        sentences = ["Until it is back on, a rollout can break quorum."]
         options = [Option("later", "l", "Later")]
         if self.app.cluster.read_only:
             sentences = [
-                f"{self.app.cluster.name} is opened read-only: the quorum guard cannot be turned on from "
-                "here."
+                f"{self.app.cluster.name} is open read-only, so the quorum guard cannot be turned on here."
             ]
         else:
             options.append(Option("pay", "p", "Turn on now…"))
@@ -77,6 +79,6 @@ class GuardReminders:
             if choice == "pay":
                 self.control.plan(lambda: requests.turn_guard_on(debt))
             else:
-                self.app.notify(":guard asks again.", timeout=4, markup=False)
+                self.app.notify("Use :guard to turn it on later.", timeout=4, markup=False)
 
         self.app.push_screen(question, chosen)

@@ -16,7 +16,7 @@ from etcdtui.ui.ports import EngineHandle
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit, width_of
 from etcdtui.ui.rendering.symbols import STEP, sign_of
 
-KEPT = 1000  # lines of output kept for one step
+KEPT = 1000  # for each step
 ACTIVE = frozenset({StepState.WAITING, StepState.RUNNING, StepState.VERIFYING})
 
 
@@ -28,47 +28,50 @@ class StepRecord:
     sentence: str = ""
     warning: str = ""  # of a step that is done
     choices: tuple[Choice, ...] = ()
-    gate: Gate | None = None  # its question, made when it was reached
+    gate: Gate | None = None  # built when the step was reached
     output: list[tuple[str, bool]] = field(default_factory=list)  # (line, from stderr)
-    open_line: bool = False  # the last line is incomplete
-    elapsed: float = 0.0  # seconds in the present state; after the end, in total
-    ran: float = 0.0  # seconds of running, before the verification
-    told: float = 0.0  # time of the last update of ``elapsed``, by our clock
+    open_line: bool = False
+    elapsed: float = 0.0  # seconds in the current state, or in total once the step has finished
+    ran: float = 0.0  # time spent running, before the verification
+    told: float = 0.0  # when ``elapsed`` was last updated, by the app's clock
     measured: int | None = None
-    total: int | None = None  # expected bytes
+    total: int | None = None
     rate: float | None = None  # bytes per second
-    left: float | None = None  # seconds
+    left: float | None = None
     awaiting: str = ""
-    asked: float = 0.0  # start of waiting for an answer, by our clock
+    asked: float = 0.0  # when the wait for an answer started, by the app's clock
     answered: bool = False
-    omitted: bool = False  # the user skipped or declined it
+    omitted: bool = False  # skipped or declined
 
     @property
     def checked(self) -> bool:
-        """Whether its prechecks are running: the first time, or again after an answered question."""
+        """Whether its prechecks are running, either for the first time or again after an answer."""
         asked = self.state is StepState.WAITING and self.answered
         return asked or (self.state is StepState.TO_COME and self.awaiting != "")
 
     def answer(self, choice: Choice) -> None:
-        """The user has answered its question. A failed step that is tried again is failed no more."""
+        """Record that the user has answered. A failed step that is retried no longer counts as failed."""
         self.answered = True
         if self.state is StepState.FAILED and choice is not Choice.STOP:
             self.state = StepState.WAITING
 
 
 class ShownRun:
-    """One procedure: planned, running, or finished. ``clock`` counts seconds. ``resumed``: it continues an
-    interrupted run, which may have done much already."""
+    """A procedure that is planned, running or finished.
+
+    ``clock`` returns seconds. ``resumed`` means that it continues an interrupted run, so some of its steps
+    may be done already.
+    """
 
     def __init__(self, procedure: Procedure, clock: Callable[[], float], *, resumed: bool = False) -> None:
         self.procedure = procedure
-        self.resumed = resumed  # continues an interrupted run
+        self.resumed = resumed
         self.clock = clock
         self.handle: EngineHandle | None = None
         self.finished: Finished | None = None
-        self.changed: tuple[str, ...] | None = None  # remaining changes, once read
+        self.changed: tuple[str, ...] | None = None  # None until they are read
         self.cancelling = False
-        self.consented: str | None = None  # the step whose cancellation the user confirmed
+        self.consented: str | None = None  # the key of a step
         self.began: float | None = None
         self.ended: float | None = None
         self.records = {step.key: StepRecord() for step in procedure.steps}
@@ -84,7 +87,7 @@ class ShownRun:
 
     @property
     def current(self) -> Step | None:
-        """The step that is running, being checked, or waiting; else the last one."""
+        """The step that is running, being checked or waiting. Otherwise, the last step that started."""
         records = self.records
         begun = [s for s in self.procedure.steps if records[s.key].state is not StepState.TO_COME]
         checked = [s for s in self.procedure.steps if records[s.key].checked]
@@ -98,12 +101,12 @@ class ShownRun:
         return next(phase for phase in self.phases if step in phase.steps)
 
     def number(self, step: Step) -> int:
-        """The number of its phase, from 1."""
+        """Return the number of the step's phase, counting from 1."""
         return self.phases.index(self.phase(step)) + 1
 
     @property
     def gate(self) -> Gate:
-        """The current question; of kind NONE if there is none."""
+        """The current question, which is of kind NONE if there is none."""
         step = self.current
         if step is None or Choice.GO not in self.choices():
             return Gate()
@@ -126,13 +129,13 @@ class ShownRun:
         return (self.ended if self.ended is not None else self.clock()) - self.began
 
     def elapsed_of(self, step: Step) -> float:
-        """Seconds spent in the step, extrapolated between two reports."""
+        """Return the seconds spent in the step, extrapolated since the last progress event."""
         record = self.records[step.key]
         counts = record.state in ACTIVE and self.running
         return record.elapsed + (self.clock() - record.told if counts and record.told else 0.0)
 
     def choices(self) -> tuple[Choice, ...]:
-        """The answers that are possible now."""
+        """Return the answers that are possible now."""
         step = self.current
         if step is None or not self.running or self.records[step.key].answered:
             return ()
@@ -191,12 +194,15 @@ class ShownRun:
         del record.output[:-KEPT]
 
     def line(self, width: int, key: str = "b") -> Line:
-        """The run in one line of at most ``width`` cells; the least important parts are dropped. ``key``
-        shows it in full."""
-        hint: Span = (f"  ({key} shows it)", Role.MUTED)
+        """Render the run on one line of at most ``width`` cells, dropping the least important parts.
+
+        ``key`` is the key that opens the run's screen.
+        """
+        hint: Span = (f"  ({key} to view)", Role.MUTED)
         if self.finished is not None:
             sign, role = sign_of(self.finished)
-            words, room = clean(self.finished.sentence), width - cell_len(f"{sign} {hint[0]}")
+            words = clean(self.finished.sentence)
+            room = width - cell_len(f"{sign} {hint[0]}")
             words = fit(words, room) if cell_len(words) > room else words
             return self._short((f"{sign} ", role), ((words, Role.PLAIN),), (), hint, width)
         step = self.current

@@ -29,18 +29,18 @@ from etcdtui.ui.widgets.item_list import Listing
 from etcdtui.ui.widgets.key_debounce import SETTLE
 from etcdtui.ui.widgets.text_view import Lines
 
-NEW_PLAN = "This plan has just come up. Read it, then press enter."
-NEW_QUESTION = "The checks have just ended. Read what they found, then press enter."
-REASONED = (Choice.SKIP, Choice.BREAK)  # choices that require a reason
-MAX_BAR_ROWS = 200  # no limit of its own: the height of the terminal decides
-MIN_BANNER_ROWS = 6  # of a long sentence, however long the facts are
-FIXED_ROWS = 3  # the keys, and two steps of the list
+NEW_PLAN = "This plan has only just appeared. Read it, then press Enter."
+NEW_QUESTION = "The checks have just finished. Read the results, then press Enter."
+REASONED = (Choice.SKIP, Choice.BREAK)
+MAX_BAR_ROWS = 200  # in effect unlimited: the height of the terminal decides
+MIN_BANNER_ROWS = 6  # kept for a long message, however long the facts are
+FIXED_ROWS = 3  # the footer and two steps of the list
 INPUT_ROWS = 2
 OUTPUT_ROWS = 3  # its border and two lines
 
 
 class StepList(Listing):
-    """Enter continues the procedure, whichever step is selected."""
+    """The list of steps. Enter continues the procedure, whichever step is selected."""
 
     BINDINGS: ClassVar[list[BindingType]] = [keys.GO]
 
@@ -49,13 +49,13 @@ class StepList(Listing):
         self._procedure_screen = screen
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        return action != "go" or self._procedure_screen.check_action(action, parameters)
+        return action != "proceed" or self._procedure_screen.check_action(action, parameters)
 
     def action_go(self) -> None:
         self._procedure_screen.action_go()
 
     def lines_changed(self) -> None:
-        """As high as its lines, if there is room."""
+        """Limit the list's height to its content."""
         self.styles.max_height = len(self._wrapped)
 
 
@@ -73,12 +73,12 @@ class ProcedureScreen(Page):
         self.facts = Bar(id="facts", most=MAX_BAR_ROWS)
         self.typed = Input(id="typed", compact=True)
         self.steps, self.output = StepList(self), Lines(id="output", follow=True)
-        self._followed: str | None = None  # the last current step that the cursor followed
+        self._followed: str | None = None  # the step that the cursor last moved to
         self._reasoning: Choice | None = None  # the choice whose reason is being typed
         self._said = ""
         self._typing: tuple[str, Choice | None] | None = None  # (step, reason) that the input field is for
-        self._ahead = False  # the text was typed before the question
-        self._allowed: object = None  # state that the visible keys were derived from
+        self._ahead = False
+        self._allowed: object = None  # the state that the footer was built from
         self._shown_at = 0.0  # time at which this plan appeared, by the run's clock
 
     def parts(self) -> ComposeResult:
@@ -91,7 +91,7 @@ class ProcedureScreen(Page):
         self.set_interval(1.0, self.show_run)
 
     def on_resize(self) -> None:
-        """The titles of the steps are as wide as there is room."""
+        """Render again, because the width of the step titles depends on the terminal's."""
         self.call_after_refresh(self.show_run)
 
     def take(self, run: ShownRun) -> None:
@@ -103,7 +103,7 @@ class ProcedureScreen(Page):
         self.show_run()
 
     def show_run(self) -> None:
-        """Render the present state."""
+        """Render the current state of the run."""
         if not self.is_running:
             return
         run, current = self.run, self.run.current
@@ -125,14 +125,14 @@ class ProcedureScreen(Page):
         self._show_keys()
 
     def _count_free_rows(self) -> int:
-        """The rows that banner and facts share."""
+        """Return the number of rows that the banner and the facts share."""
         taken = FIXED_ROWS + max(1, len(self.title_bar.lines))
         taken += INPUT_ROWS if self.typed.display else 0
         taken += OUTPUT_ROWS if self.output.display else 0
         return self.app.size.height - taken
 
     def _render_banner(self, width: int) -> list[Line]:
-        """Whole, unless that would hide the facts, which hold the keys and the command."""
+        """Render the banner, shortened if it would hide the facts, which include the keys and the command."""
         free_rows = self._count_free_rows()
         fact_lines = facts(self.run, width, free_rows, reasoning=self._reasoning, said=self._said)
         return shorten(banner(self.run, width), max(MIN_BANNER_ROWS, free_rows - len(fact_lines)))
@@ -142,7 +142,7 @@ class ProcedureScreen(Page):
         return facts(self.run, width, height, reasoning=self._reasoning, said=self._said)
 
     def _show_output(self) -> None:
-        """Below the list: the current command's output, or the remaining changes of an unfinished run."""
+        """Show the current command's output, or the changes that an unfinished run left, below the list."""
         run, current = self.run, self.run.current
         lines = [Paragraph(((clean(line, 1000), Role.PLAIN),), 8) for line in run.changed or ()]
         following = run.finished is not None and run.finished.next_steps
@@ -153,7 +153,7 @@ class ProcedureScreen(Page):
         self.output.set_paragraphs(lines)
 
     def _show_keys(self) -> None:
-        """Rebuild the footer only if the keys changed: on a busy machine it would use all the time."""
+        """Rebuild the footer only if the keys have changed, because it is slow on a busy machine."""
         run = self.run
         allowed = (run, run.started, run.running, run.cancelling, run.choices(), run.ahead, run.gate)
         if allowed != self._allowed:
@@ -180,7 +180,7 @@ class ProcedureScreen(Page):
             self.set_focus(self.typed if typing else self.steps)
 
     def _phrase(self) -> str:
-        """The phrase to type now; empty if there is none."""
+        """Return the phrase that the user must type now, or an empty string if there is none."""
         gate = self.run.gate
         return gate.phrase if gate.kind is GateKind.PHRASE else ""
 
@@ -188,7 +188,7 @@ class ProcedureScreen(Page):
 
     @property
     def active_bindings(self) -> dict[str, ActiveBinding]:
-        """Labels the keys with their present effect, such as Remove instead of Go."""
+        """The active bindings, labelled with their current effect, such as Remove instead of Start."""
         found = super().active_bindings
         names = self._names()
         if self.typed.has_focus:
@@ -207,7 +207,7 @@ class ProcedureScreen(Page):
             if run.resumed:
                 names["enter"] = "Resume"
         elif self._reasoning is not None:
-            names["enter"] = "Send the reason"
+            names["enter"] = "Submit reason"
         elif run.gate.kind is not GateKind.NONE:
             names["enter"] = run.gate.action
         elif Choice.GO in run.choices():
@@ -216,17 +216,18 @@ class ProcedureScreen(Page):
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         run = self.run
-        if action == "go":
+        if action == "proceed":
             return not run.started or Choice.GO in run.choices() or run.ahead.kind is GateKind.CONFIRM
         if action == "choose":
             choice = Choice(str(parameters[0]))
             return choice in run.choices() or (choice is Choice.NO and run.ahead.optional)
-        if action == "cancel":  # if a choice stops it, one key is enough
+        # Not offered if "Stop here" is, because one key for stopping is enough
+        if action == "cancel":
             return run.running and not run.cancelling and Choice.STOP not in run.choices()
         return True
 
     def on_key(self) -> None:
-        """Typing that was meant for the previous screen ends with a pause, not after a fixed time."""
+        """Keep ignoring keys that were meant for the previous screen until the user pauses typing."""
         now = self.run.clock()
         if now - self._shown_at < SETTLE:
             self._shown_at = now
@@ -246,7 +247,7 @@ class ProcedureScreen(Page):
             self._answer(Choice.GO)
 
     def _say(self, words: str) -> None:
-        """Explain why a key had no effect; it has none later either."""
+        """Explain why a key had no effect. The key is not queued for later."""
         self._said = words
         self.show_run()
 
@@ -268,7 +269,7 @@ class ProcedureScreen(Page):
                 self.app.control.cancel(run, step.key if step else "")
 
         noun = self.run.procedure.noun
-        sentence = (step.cancel if step is not None else "") or "What is done stays as it is."
+        sentence = (step.cancel if step is not None else "") or "The changes made so far are kept."
         self.app.push_screen(
             AskScreen(
                 f"Stop the {noun}?",
@@ -293,7 +294,7 @@ class ProcedureScreen(Page):
         self.app.push_screen(DetailsScreen(self.run, self._shown()))
 
     def action_leave(self) -> None:
-        """Go back; first discards a partly typed reason. The procedure keeps running."""
+        """Discard a partly typed reason if there is one, else close the screen. The procedure keeps running."""
         if self._reasoning is not None:
             self._reasoning = None
             self.show_run()
@@ -302,12 +303,12 @@ class ProcedureScreen(Page):
 
     @on(Listing.Chosen)
     def _chosen(self, event: Listing.Chosen) -> None:
-        """A click on the selected step only selects; it never continues the procedure."""
+        """Ignore a click on the selected step, so that a click never continues the procedure."""
         event.stop()
 
     @on(Input.Submitted, "#typed")
     def _typed(self, event: Input.Submitted) -> None:
-        """A wrong phrase or an empty reason shows an error and is not sent."""
+        """Send the typed phrase or reason. A wrong phrase or an empty reason shows an error instead."""
         event.stop()
         if self.run.ahead.kind is GateKind.PHRASE:
             self._say(STILL)
@@ -316,19 +317,19 @@ class ProcedureScreen(Page):
             if event.value.strip():
                 self._answer(self._reasoning, event.value.strip())
             else:
-                self._said = "A reason is needed; it goes into the record."
+                self._said = "A reason is required. It is recorded in the journal."
         elif event.value.strip() == self._phrase() != "":
             if self._ahead and self._just_asked():
                 self._said = NEW_QUESTION
             else:
                 self._answer(Choice.GO, event.value.strip())
         else:
-            self._said = f"Not sent: type “{clean(self._phrase())}”. This step has not run."
+            self._said = f"That does not match. Type “{clean(self._phrase())}”."
             self.typed.action_select_all()  # the next typed text replaces it
         self.show_run()
 
     def _just_asked(self) -> bool:
-        """Whether the question is so new that a key may have been meant for the previous state."""
+        """Return whether the question is so new that a key may have been meant for the previous state."""
         step = self.run.current
         return step is not None and self.run.clock() - self.run.records[step.key].asked < SETTLE
 
@@ -336,7 +337,7 @@ class ProcedureScreen(Page):
         step = self.run.current
         if step is None or choice not in self.run.choices():
             return
-        # Typed text answers this very question, however fast; a single key may not.
+        # Typed text is clearly meant for this question, however soon it comes. A single key may not be.
         if not text and self._just_asked():
             self._say(NEW_QUESTION)
             return

@@ -13,8 +13,8 @@ from etcdtui.ui.rendering.styled_text import Paragraph, Role, Span, fit
 from etcdtui.ui.rendering.symbols import STEP, WARNED
 from etcdtui.ui.widgets.item_list import Item
 
-TITLE = 52  # longest title, in cells
-PHRASE = 16  # longest phrase that is shown, in characters
+TITLE = 52  # cells
+PHRASE = 16  # longer phrases are not shown in the list
 LEAD = 7  # cells before a title: symbol and number
 GAP = 2  # cells between a title and its note
 
@@ -22,8 +22,10 @@ SETTLED = frozenset({StepState.DONE, StepState.SKIPPED})
 
 
 def rows(run: ShownRun, width: int) -> list[Item]:
-    """Symbol, number and title; on the right the expected question, or the result. A title that leaves no
-    room for it is cut."""
+    """Return one entry for each phase: symbol, number, title, and the expected question or the result.
+
+    A title is truncated if it leaves no space for that note.
+    """
     titles = [clean(phase.title, 200) for phase in run.phases]
     column = min(TITLE, max(len(title) for title in titles))
     return [
@@ -54,7 +56,7 @@ def _row(run: ShownRun, phase: Phase, number: int, title: str, column: int, room
 
 
 def _state(run: ShownRun, phase: Phase) -> tuple[StepState, bool]:
-    """Combined state of its steps, and whether the run ended before it started."""
+    """Return the combined state of the phase's steps, and whether the run finished before the phase ran."""
     records = [run.records[step.key] for step in phase.steps]
     ended = run.finished is not None
     if ended and any(record.checked or record.state is StepState.WAITING for record in records):
@@ -67,9 +69,9 @@ def _state(run: ShownRun, phase: Phase) -> tuple[StepState, bool]:
             return state, False
     if all(state in SETTLED for state in states):
         return StepState.SKIPPED if StepState.DONE not in states else StepState.DONE, False
-    return (
-        StepState.RUNNING if any(s in SETTLED for s in states) and run.running else StepState.TO_COME
-    ), False
+    if any(state in SETTLED for state in states) and run.running:
+        return StepState.RUNNING, False
+    return StepState.TO_COME, False
 
 
 def _note(run: ShownRun, phase: Phase, state: StepState) -> str:
@@ -86,14 +88,14 @@ def _note(run: ShownRun, phase: Phase, state: StepState) -> str:
 
 
 def asks(steps: tuple[Step, ...]) -> str:
-    """What the user has to do in these steps; the most demanding part."""
+    """Describe the most demanding thing that the user has to do in these steps."""
     phrase = next((step.gate for step in steps if step.gate.kind is GateKind.PHRASE), None)
     if phrase is not None:
         return _typed(phrase)
     confirmed = [step for step in steps if step.gate.kind is GateKind.CONFIRM]
     if confirmed:
-        return "asks" if any(step.skip_if is None for step in confirmed) else "may ask"
-    return "you do this" if any(isinstance(step.action, ManualTask) for step in steps) else ""
+        return "confirm" if any(step.skip_if is None for step in confirmed) else "confirm if needed"
+    return "manual" if any(isinstance(step.action, ManualTask) for step in steps) else ""
 
 
 def _typed(gate: Gate) -> str:

@@ -19,7 +19,7 @@ _SIGNS = {
 
 
 def to_ascii(text: str) -> str:
-    """One ASCII character for each cell."""
+    """Return the text with one ASCII character for each terminal cell."""
     if text.isascii():
         return text
     return "".join(
@@ -37,7 +37,7 @@ def needs_ascii() -> bool:
 
 
 def driver_for_terminal() -> type[Driver] | None:
-    """A driver that writes ASCII, if the terminal does not support UTF-8; else None for the default."""
+    """Return a driver that writes ASCII if the terminal lacks UTF-8, or None for Textual's default."""
     if not needs_ascii():
         return None
     from textual.drivers.linux_driver import LinuxDriver

@@ -15,10 +15,9 @@ def titled(title: str, value: str, role: Role = Role.PLAIN) -> Paragraph:
 
 
 def titled_each(title: str, values: Iterable[str]) -> list[Paragraph]:
-    """Foreign texts, one below another; a dash if there are none."""
-    return [titled(title if n == 0 else "", clean(value)) for n, value in enumerate(values)] or [
-        titled(title, "–")
-    ]
+    """Return one sanitised row for each value, with the title on the first. Without values, show a dash."""
+    rows = [titled(title if n == 0 else "", clean(value)) for n, value in enumerate(values)]
+    return rows or [titled(title, "–")]
 
 
 def heading(title: str, note: str = "", role: Role = Role.MUTED) -> list[Paragraph]:
@@ -26,7 +25,7 @@ def heading(title: str, note: str = "", role: Role = Role.MUTED) -> list[Paragra
 
 
 def failure(message: str, hint: str = "") -> list[Paragraph]:
-    """An error, then the next step. Foreign text is cleaned."""
+    """Render an error and its next step, sanitising both."""
     out = [Paragraph((("✗ ", Role.BAD), (clean(message, 1000), Role.BAD)), 2)]
     if hint:
         out.append(Paragraph((("→ ", Role.KEY), (clean(hint, 1000), Role.PLAIN)), 2))

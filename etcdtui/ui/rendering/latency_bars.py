@@ -14,16 +14,17 @@ STEPS = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, SLOW_READ)
 BARS = "▁▂▃▄▅▆▇█"
 GAP = "×"
 SCALE = "▁ ≤1 ms  ▄ ≤10  █ >100  × failed"
-NO_LATENCY = "etcdctl opens a connection for each question: its time is no latency."
+NO_LATENCY = "etcdctl reconnects for every query, so latency is not measured."
 
 
 def spark(series: LatencySeries, width: int) -> Line:
-    """The last ``width`` samples as bars; a failed read has its own symbol."""
+    """Render the last ``width`` samples as bars. A failed read has its own symbol."""
     spans: list[Span] = [(" " * max(0, width - len(series.samples)), Role.PLAIN)]
     for sample in series.samples[-width:] if width > 0 else ():
-        sign, role = (
-            (GAP, Role.BAD) if sample is None else (BARS[bisect_left(STEPS, sample)], _bar_role(sample))
-        )
+        if sample is None:
+            sign, role = GAP, Role.BAD
+        else:
+            sign, role = BARS[bisect_left(STEPS, sample)], _bar_role(sample)
         if spans[-1][1] is role:
             spans[-1] = (spans[-1][0] + sign, role)
         else:

@@ -31,7 +31,7 @@ class Role(StrEnum):
     KEY = "key"
     BADGE = "badge"  # the cluster's name, in its colour
     NOTICE = "notice"  # READ-ONLY, PAUSED
-    FIRST_LINE = "first line"  # of a graph; their colours mean neither good nor bad
+    FIRST_LINE = "first line"  # graph lines, in colours that suggest neither good nor bad
     SECOND_LINE = "second line"
     THIRD_LINE = "third line"
 
@@ -70,18 +70,18 @@ _BOLD = frozenset({Role.STRONG, Role.BAD, Role.KEY})
 
 @dataclass(frozen=True, slots=True)
 class Palette:
-    """The style of each role in the present theme."""
+    """The style of each role in the current theme."""
 
     styles: Mapping[Role, Style]
     cursor: Style
-    cursor_away: Style  # cursor of a list without focus
+    cursor_away: Style
 
     def __getitem__(self, role: Role) -> Style:
         return self.styles[role]
 
 
 def palette(variables: Mapping[str, str], *, badge: str = "", colour: bool = True) -> Palette:
-    """Styles from a theme's CSS variables. Without colours the cursor is reversed."""
+    """Build the styles from a theme's CSS variables. Without colours, the cursor uses reverse video."""
     styles = {role: Style(bold=role in _BOLD or None) for role in Role}
     for role, name in _VARIABLES.items():
         styles[role] += _foreground(variables.get(name, ""))
@@ -123,7 +123,7 @@ class HasPalette(Protocol):
 
 
 def palette_of(widget: Widget) -> Palette:
-    """The palette of the app a widget belongs to."""
+    """Return the palette of the app that a widget belongs to."""
     return cast(HasPalette, widget.app).palette
 
 
@@ -144,7 +144,7 @@ def width_of(line: Line) -> int:
 
 
 def fit(text: str, width: int, *, right: bool = False) -> str:
-    """Exactly ``width`` cells: padded with spaces, or truncated with an ellipsis."""
+    """Pad the text with spaces, or truncate it with an ellipsis, to exactly ``width`` cells."""
     length = cell_len(text)
     if length > width:
         return set_cell_size(text, width - 1) + "…" if width > 0 else ""
@@ -152,7 +152,7 @@ def fit(text: str, width: int, *, right: bool = False) -> str:
 
 
 def spread(left: Line, right: Line, width: int, *, gap: int = 2) -> list[Line]:
-    """Left and right part on one line, or on two if they do not fit."""
+    """Put the two parts at opposite ends of one line, or on two lines if they do not fit."""
     free = width - width_of(left) - width_of(right)
     if free >= gap:
         return [(*left, (" " * free, Role.PLAIN), *right)]
@@ -160,7 +160,7 @@ def spread(left: Line, right: Line, width: int, *, gap: int = 2) -> list[Line]:
 
 
 def to_strip(line: Line, width: int, styles: Palette, base: Style) -> Strip:
-    """A line of exactly ``width`` cells."""
+    """Convert a line to a Textual strip of exactly ``width`` cells."""
     segments = [Segment(text, base + styles[role]) for text, role in line]
     return Strip(segments).adjust_cell_length(width, base)
 
@@ -188,7 +188,7 @@ def wrap(line: Line, width: int, indent: int = 0) -> list[Line]:
 
 
 def first_of(lines: Sequence[Line], most: int, width: int) -> list[Line]:
-    """The first lines; if some are omitted, the last one ends with an ellipsis."""
+    """Return the first ``max_lines`` lines. If any are dropped, the last one ends with an ellipsis."""
     if len(lines) <= most:
         return list(lines)
     kept: list[Span] = []

@@ -1,4 +1,4 @@
-"""Symbols and roles for values of the model. A symbol always stands beside a word."""
+"""Symbols and roles for the model's values. A symbol is always shown next to a word."""
 
 from __future__ import annotations
 
@@ -58,15 +58,17 @@ WARNED = ("▲", Role.WARN)  # a step that is done with a warning
 
 
 def state_words(row: MemberHealth, now: float) -> str:
-    """For example: healthy; no answer 12 s; alarm NOSPACE."""
+    """Describe a member's state, as in "healthy" or "alarm NOSPACE", with its duration if that is known."""
     if row.state is MemberState.ALARM and row.status is not None:
         return f"alarm {' '.join(row.status.own_alarms)}"
     return row.state.value if row.found_so else f"{row.state.value} {row.lasted(now)}".strip()
 
 
 def asked_through(view: ClusterView) -> str:
-    """For example: asked through masternode1; with the number of members queried by
-    etcdctl. Empty without a query host."""
+    """Describe how the members are queried, as in "via masternode1, 2 of 3 by etcdctl".
+
+    Return an empty string if there is no query host.
+    """
     if not view.speaking:
         return ""
     short = short_names([text.clean(host.name, 100) for host in view.hosts])
@@ -75,25 +77,25 @@ def asked_through(view: ClusterView) -> str:
     some = f" {slowly} of {len(view.endpoints)}" if slowly < len(view.endpoints) else ""
     reach = next((seen.reach for seen in view.hosts if seen.name == view.speaking), Reach.SSH)
     way = "" if reach is Reach.SSH else f" · {reach.name_shown}"
-    return f"asked through {short.get(host, host)}{way}" + (f",{some} by etcdctl" if slowly else "")
+    return f"via {short.get(host, host)}{way}" + (f",{some} by etcdctl" if slowly else "")
 
 
 def why_etcdctl(view: ClusterView) -> str:
-    """Why etcdctl is used instead of the persistent connection."""
+    """Explain why etcdctl is used instead of the persistent connection."""
     host = next((host for host in view.hosts if host.name == view.speaking), None)
     lacking = [text.clean(sentence) for sentence in host.missing] if host else []
     return "; ".join(lacking) or "the member offers no HTTP gateway"
 
 
 def aged(reading: Reading[Any], now: float, limit: float) -> str:
-    """Age of an outdated value, such as 40 s ago; empty if it is current, or missing."""
+    """Return the age of a stale reading, such as "40 s ago", or an empty string if it is current or missing."""
     if reading.value is None or reading.current(now, limit) is not None:
         return ""
     return f"{text.age(reading.age(now))} ago"
 
 
 def short_names(names: Sequence[str]) -> dict[str, str]:
-    """Names without their common domain: master-0.ocp4.example.com -> master-0.
+    """Map each name to its form without the common domain: master-0.ocp4.example.com becomes master-0.
 
     An address after a name, which distinguishes members of the same name, is kept.
     """
@@ -117,5 +119,5 @@ ENDING = {
 
 
 def sign_of(finished: Finished) -> tuple[str, Role]:
-    """Symbol for the end of a run; different if it is done but something remains."""
+    """Return the symbol for a finished run. It is a warning if the run left something to do."""
     return ("▲", Role.WARN) if finished.left else ENDING[finished.ending]

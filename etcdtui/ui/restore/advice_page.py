@@ -27,7 +27,7 @@ from etcdtui.ui.widgets.text_view import Lines
 class RestoreScreen(RestorePage):
     """Starts the survey when opened, and again on r. Results that arrive after it was closed are dropped."""
 
-    NUMBER, QUESTION = 1, "do you need it?"
+    NUMBER, QUESTION = 1, "Do you need it?"
     AUTO_FOCUS = "#text"
     BINDINGS: ClassVar[list[BindingType]] = [*keys.RESTORE, *keys.PAGE]
 
@@ -35,7 +35,7 @@ class RestoreScreen(RestorePage):
         super().__init__()
         self._seen: dict[str, SurveyProgress] = {}  # filled by survey threads; replaced for every survey
         self._began = 0.0
-        self._keys_wait: bool | None = None  # whether the visible keys are those of a running survey
+        self._keys_wait: bool | None = None  # whether the footer was built during a survey
         self._error: EtcdTuiError | None = None
         self._details = False
         self.body = Lines(id="text", classes="text")
@@ -54,9 +54,9 @@ class RestoreScreen(RestorePage):
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         match action:
-            case "go_on" | "copy" | "details":
+            case "choose_backup" | "copy" | "details":
                 return self.found is not None
-            case "again":
+            case "reload":
                 return not self.looking
             case "replace":
                 return self._way(AlternativeKind.REPLACE) is not None
@@ -129,7 +129,7 @@ class RestoreScreen(RestorePage):
                 self._error = error
                 self._show()
 
-        in_background(self.app, look, came, failed, name="restore-look")
+        in_background(self.app, look, came, failed, name="restore-survey")
         self._show()
 
     def _tick(self) -> None:

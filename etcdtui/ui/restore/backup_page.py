@@ -1,4 +1,4 @@
-"""Second page of a restore: all known backups, newest first, with the loss or the reason against each."""
+"""Second page of a restore: all known backups, newest first, with the data loss or refusal for each."""
 
 from __future__ import annotations
 
@@ -45,14 +45,14 @@ class OffersTable(Table[BackupOffer]):
             ),
             Column("WHERE", lambda o: where(o.backup, _place), least=8, most=120),
         ]
-        super().__init__(columns, id="offers", empty="No place that can be listed has a backup.")
+        super().__init__(columns, id="offers", empty="No reachable location has a backup.")
 
     def row_key(self, row: BackupOffer) -> str:
         return key_of(row.backup)
 
 
 class RestoreBackupScreen(RestorePage):
-    """The cursor starts at the proposed backup. A wide screen shows its details beside the list."""
+    """Lists the backups, with the cursor on the proposed one. A wide screen shows details beside the list."""
 
     NUMBER, QUESTION = 2, "Which backup?"
     AUTO_FOCUS = "#offers"
@@ -62,9 +62,9 @@ class RestoreBackupScreen(RestorePage):
     def __init__(self, found: Found) -> None:
         super().__init__(found)
         self.offer = found.offer
-        self._listed: list[tuple[BackupCopy, ...] | None] | None = None  # backups by location, a second ago
+        self._listed: list[tuple[BackupCopy, ...] | None] | None = None  # one for each location
         self.table = OffersTable()
-        self.beside = Lines(id="beside")  # details of the selected backup, if there is room
+        self.beside = Lines(id="beside")  # shown only on wide screens
 
     def parts(self) -> ComposeResult:
         with Horizontal(classes="choice"):
@@ -80,7 +80,9 @@ class RestoreBackupScreen(RestorePage):
         self._explain()
 
     def tell_age(self) -> None:
-        """A backup that was verified or downloaded meanwhile can be chosen at once."""
+        """Update the title, and the offers if a listing changed, so that a newly verified backup can be
+        chosen.
+        """
         super().tell_age()
         found, places = self.found, self.app.cluster.view().places
         before, self._listed = self._listed, [place.sets.value for place in places]
@@ -107,7 +109,7 @@ class RestoreBackupScreen(RestorePage):
     def _explain(self) -> None:
         one = self.table.current
         if one is None:
-            words = "Nothing can be restored. The page before shows what to do instead."
+            words = "Nothing can be restored. The previous page shows what to do instead."
             self.refuse(NotAllowed("No backup is known.", words))
             return
         self.said.set_builder(lambda width: about_backup(one, width))
@@ -128,7 +130,7 @@ class RestoreBackupScreen(RestorePage):
             return
 
         def no(width: int) -> list[Line]:
-            lines = wrap((("Not this one.", Role.WARN),), width)
+            lines = wrap((("This backup cannot be chosen.", Role.WARN),), width)
             return [*lines, *about_backup(one, width)]
 
         self.said.set_builder(no)

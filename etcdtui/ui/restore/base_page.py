@@ -1,4 +1,4 @@
-"""Base class of a restore's pages: title, age of the survey, plan, and the way back."""
+"""Base class of the restore pages, which shows the title and the survey's age, and opens the plan."""
 
 from __future__ import annotations
 
@@ -19,19 +19,19 @@ if TYPE_CHECKING:
     from etcdtui.procedures.restore.survey import Survey
 
 
-FRESH = 600.0  # greatest age of a survey that a plan may use, seconds
+FRESH = 600.0  # no plan is made from an older survey
 
 
 @dataclass(frozen=True, slots=True)
 class Found:
-    """The survey's result, and its time by the app's clock."""
+    """The result of a survey, and when it finished by the app's clock."""
 
     offer: Offer
     at: float
 
 
 class RestorePage(Page):
-    """``found`` is the survey's result; None while it runs. Esc goes one page back."""
+    """One page of a restore. ``survey_result`` is None while the survey runs. Esc goes back one page."""
 
     CSS_PATH = "../styles/restore.tcss"
     NUMBER: ClassVar[int]
@@ -40,7 +40,7 @@ class RestorePage(Page):
     def __init__(self, found: Found | None = None) -> None:
         super().__init__()
         self.found = found
-        self.planned: Procedure | None = None  # the last plan made on this page
+        self.planned: Procedure | None = None
         self.said = Bar(classes="said", most=7)
 
     def on_mount(self) -> None:  # Textual also calls the subclass's own on_mount
@@ -68,7 +68,7 @@ class RestorePage(Page):
             return
         if since > FRESH:
             words = f"The hosts were checked {age(since)} ago."
-            self.refuse(NotAllowed(words, "Go back to the first page and refresh it (r)."))
+            self.refuse(NotAllowed(words, "Go back to the first page and press r to refresh."))
             return
 
         def planned(made: Procedure) -> Procedure:

@@ -1,4 +1,4 @@
-"""Third page of a restore: the possible hosts, with passed checks or the reason against each."""
+"""Third page of a restore: the possible hosts, each with its passed checks or why it cannot be used."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class HostListing(Listing):
 
 
 class RestoreHostScreen(RestorePage):
-    """The cursor starts at the proposed host."""
+    """Lists the hosts, with the cursor on the proposed one."""
 
     NUMBER, QUESTION = 3, "On which host?"
     AUTO_FOCUS = "#hosts"
@@ -54,7 +54,7 @@ class RestoreHostScreen(RestorePage):
 
     @on(Listing.Moved)
     def _explain(self) -> None:
-        words = f"{when(self.chosen.backup)} is restored on one host; the others join it afterwards."
+        words = f"Backup {when(self.chosen.backup)} is restored on one host. The others then join it."
         self.said.set_lines([plain(words)], indent=0)
 
     @on(Listing.Chosen)
@@ -82,7 +82,7 @@ class RestoreHostScreen(RestorePage):
             offer = found.offer
             made = procedures.plan(requests.restore(offer.looked, stamp, name))
             at = time.strftime("%Y-%m-%d %H:%M", time.localtime(offer.looked.view.now))
-            head = f"{clean(made.cluster, 100)}: plan of a restore, by what was known at {at}."
+            head = f"{clean(made.cluster, 100)}: restore plan, based on the state at {at}."
             text = f"{head}\n\n{copied(whole(made, offer.advice))}\n"
             return procedures.keep_restore_plan(made.cluster, text)
 
@@ -93,7 +93,7 @@ class RestoreHostScreen(RestorePage):
         in_background(self.app, write, written, self.refuse, name="restore-export")
 
     def _refuse(self, host: HostOffer) -> None:
-        hint = "Fix that and refresh, or take another host."
+        hint = "Fix that and refresh, or choose another host."
         self.refuse(NotAllowed(f"{host.name}: {host.refusal}", hint))
 
     @property

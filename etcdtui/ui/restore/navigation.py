@@ -16,13 +16,13 @@ from etcdtui.ui.procedure.controller import Control
 
 
 class RestoreActions(BaseApp):
-    """Never block."""
+    """Actions that start or undo a restore. None of them blocks."""
 
     control: Control
     _seeking_undo = False
 
     def action_restore(self) -> None:
-        """Open the first page; a running procedure takes precedence."""
+        """Open the first page of a restore. If a procedure is running, show that instead."""
         from etcdtui.ui.restore.advice_page import RestoreScreen
 
         opened = next((page for page in self.screen_stack if isinstance(page, RestoreScreen)), None)
@@ -51,7 +51,7 @@ class RestoreActions(BaseApp):
                     return None, False, ()
                 return chosen, chosen.resumable or chosen.retriable, procedures.changed_by(chosen.id)
 
-            in_background(self, found, self._undo_found, self._undo_not_found, name="put-back")
+            in_background(self, found, self._undo_found, self._undo_not_found, name="undo")
 
     def _undo_not_found(self, error: EtcdTuiError) -> None:
         self._seeking_undo = False
@@ -63,7 +63,7 @@ class RestoreActions(BaseApp):
         self._seeking_undo = False
         run, unfinished, changed = told
         if run is None:
-            words = "No restore can be undone: none has moved anything."
+            words = "There is nothing to undo: no restore has moved any files."
             self.notify(words, timeout=6, markup=False)
             return
         wanted = run.id
@@ -78,13 +78,13 @@ class RestoreActions(BaseApp):
         question = AskScreen(
             f"“{run.title}” is not finished.",
             (
-                "To undo it, it is abandoned for good. Then the plan is shown; nothing moves before you "
-                "confirm.",
-                "The cluster stays locked for others. :undo shows the plan again.",
+                "To undo it, you must abandon it permanently. The plan is shown next, and nothing is moved "
+                "until you confirm.",
+                "The cluster stays locked for others. Use :undo to see the plan again.",
             ),
             (
                 Option("leave", "l", "Leave it"),
-                Option("put-back", "p", "Abandon it and plan to undo it", dangerous=True),
+                Option("put-back", "p", "Abandon it and plan the undo", dangerous=True),
             ),
             details=tuple(changed),
             title="Undo the restore",

@@ -16,14 +16,14 @@ from etcdtui.ui.backups.symbols import verdict, when
 from etcdtui.ui.rendering.document_rows import TITLES, failure, heading
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, fit, muted, plain, wrap
 
-MOST = 4  # backups on the first page; the second one has all
-LOSS = 34  # width of the column before the loss, in cells
+MOST = 4  # the second page lists all of them
+LOSS = 34  # cells
 KEYS = {
     AlternativeKind.RECOVER: "c",
     AlternativeKind.REPLACE: "X",
     AlternativeKind.START: "s",
     AlternativeKind.QUORUM: "Q",
-}  # Keys that open an alternative.
+}
 PLACES = "backups"
 ANSWERS = {
     Need.NO: ("● ", Role.GOOD),
@@ -34,19 +34,20 @@ ANSWERS = {
 
 
 def trail(number: int, question: str, since: float | None) -> Line:
-    """Title with page number and age of the survey (seconds; None while it runs)."""
+    """Render the title with the page number and the survey's age in seconds, which is None while it runs."""
     spans: list[Span] = [
         ("Restore · ", Role.STRONG),
         (question, Role.STRONG),
         (f"  {number} of 3", Role.MUTED),
     ]
     if since is not None:
-        spans.append((f" · {'just now' if since < 5 else f'{age(since)} ago'}", Role.MUTED))
+        age_text = "just now" if since < 5 else f"{age(since)} ago"
+        spans.append((f" · {age_text}", Role.MUTED))
     return tuple(spans)
 
 
 def trouble(error: EtcdTuiError, width: int) -> list[Line]:
-    """The error and the next step."""
+    """Render an error and its next step, wrapped to this width."""
     return [part for p in failure(error.message, error.hint) for part in wrap(p.line, width, p.indent)]
 
 
@@ -54,10 +55,10 @@ def trouble(error: EtcdTuiError, width: int) -> list[Line]:
 
 
 def looking(hosts: Iterable[str], seen: Mapping[str, SurveyProgress], seconds: float) -> list[Paragraph]:
-    """Progress of the survey, by host."""
+    """Render the progress of the survey, with one row for each host."""
     out = [
         Paragraph(plain(f"Checking every host and every backup location: {age(seconds)}, 1 min at most.")),
-        Paragraph(muted("Nothing is changed. esc leaves.")),
+        Paragraph(muted("This changes nothing. Press Esc to go back.")),
         Paragraph(()),
     ]
     out.append(_seen(PLACES, seen.get("")))
@@ -67,7 +68,7 @@ def looking(hosts: Iterable[str], seen: Mapping[str, SurveyProgress], seconds: f
 
 def _seen(name: str, seen: SurveyProgress | None) -> Paragraph:
     if seen is None:
-        sign, role, said = "○ ", Role.MUTED, "waits"
+        sign, role, said = "○ ", Role.MUTED, "waiting"
     else:
         sign, role = "◌ ", Role.ADVICE
         if seen.trouble:
@@ -80,8 +81,10 @@ def _seen(name: str, seen: SurveyProgress | None) -> Paragraph:
 
 
 def advice(offer: Offer, *, details: bool) -> list[Paragraph]:
-    """The answer, alternatives, facts, and the loss for each backup.
-    ``details`` adds the data of every member."""
+    """Render whether a restore is needed, the alternatives, the facts, and the loss for each backup.
+
+    ``details`` adds the state of every member's data.
+    """
     told = offer.advice
     out = _begun(offer.begun) if offer.begun else []
     out.append(Paragraph((ANSWERS[told.need], (clean(told.answer, 1000), Role.STRONG)), 2))
@@ -94,7 +97,7 @@ def advice(offer: Offer, *, details: bool) -> list[Paragraph]:
     ]
     out += _backups(offer, len(offer.backups) if details else MOST)
     if details:
-        out += heading("Data of the members, newest first")
+        out += heading("Member data, newest first")
         out += [
             Paragraph((_sign(one), (clean(said, 1000), Role.PLAIN)), 2)
             for one, said in zip(told.ranked, told.survivors, strict=True)
@@ -103,22 +106,20 @@ def advice(offer: Offer, *, details: bool) -> list[Paragraph]:
 
 
 def _begun(sentence: str) -> list[Paragraph]:
-    words = f"{clean(sentence, 400)} :resume continues it, :undo reverts it."
+    words = f"{clean(sentence, 400)} Use :resume to continue it, or :undo to revert it."
     return [Paragraph((("▲ ", Role.BAD), (words, Role.BAD)), 2), Paragraph(())]
 
 
 def _way(way: Alternative) -> list[Paragraph]:
     key = KEYS.get(way.kind, "→") if way.kind is not None else "→"
     out = [Paragraph(((f"{key} ", Role.KEY), (clean(way.title, 400), Role.STRONG)), 2)]
-    return (
-        [*out, Paragraph((("  ", Role.PLAIN), (clean(way.reason, 1000), Role.PLAIN)), 2)]
-        if way.reason
-        else out
-    )
+    if way.reason:
+        out.append(Paragraph((("  ", Role.PLAIN), (clean(way.reason, 1000), Role.PLAIN)), 2))
+    return out
 
 
 def _backups(offer: Offer, most: int) -> list[Paragraph]:
-    """Restorable backups first."""
+    """Render the backups with what restoring each would lose, restorable ones first."""
     if not offer.backups:
         return [Paragraph(()), Paragraph(plain("No backup was found."))]
     title = "Restore a backup" if offer.advice.recommends_restore else "Restore a backup anyway"
@@ -142,17 +143,17 @@ def _sign(survivor: Survivor) -> Span:
 
 
 def use_of(one: BackupOffer) -> Span:
-    """Whether it can be restored."""
+    """Return a label that says whether the backup can be restored."""
     if one.refusal is not None:
         words, role = verdict(one.backup, not one.gap.comparable)
-        return ("✗ not here", Role.WARN) if role is Role.GOOD else (words, role)
+        return ("✗ not usable", Role.WARN) if role is Role.GOOD else (words, role)
     if one.proposed:
         return "✓ proposed", Role.GOOD
     return ("▲ needs confirmation", Role.WARN) if one.accept else ("✓ verified", Role.GOOD)
 
 
 def behind(one: BackupOffer) -> Span:
-    """Distance to the newest data, in revisions or time."""
+    """Return how far the backup is behind the newest data, in revisions or time."""
     gap = one.gap
     if not gap.comparable:
         return "–", Role.MUTED
@@ -165,7 +166,7 @@ def behind(one: BackupOffer) -> Span:
 
 
 def about_backup(one: BackupOffer, width: int) -> list[Line]:
-    """The reason against a restore, or the loss and the phrases to type."""
+    """Render why the backup cannot be restored, or else the data loss and the phrases to type."""
     if one.refusal is not None:
         return trouble(one.refusal, width)
     said = clean(one.gap.sentence, 600)
@@ -180,7 +181,7 @@ def about_backup(one: BackupOffer, width: int) -> list[Line]:
 
 
 def host_paragraphs(one: HostOffer) -> tuple[Paragraph, ...]:
-    """A host with its result in one line."""
+    """Render a host's name, and below it the checks it passed or why it cannot be used."""
     name: Span = (clean(one.name, 100), Role.STRONG)
     if one.refusal:
         why = f"  {clean(one.refusal, 1000)}"

@@ -15,7 +15,7 @@ Builder = Callable[[int], list[Line]]
 
 
 class Bar(Widget):
-    """Lines built for the available width. Without lines it is hidden."""
+    """Shows lines that are built for the available width. It is hidden while it has no lines."""
 
     ALLOW_SELECT = False
     DEFAULT_CSS = """
@@ -38,7 +38,7 @@ class Bar(Widget):
         self._build()
 
     def set_line(self, line: Line) -> None:
-        """Wrapped if it is too long; an empty one hides the bar."""
+        """Show one line, wrapped if it is too long. An empty line hides the bar."""
         self.set_lines([line] if line else [])
 
     def set_lines(self, lines: Sequence[Line], indent: int = 2) -> None:

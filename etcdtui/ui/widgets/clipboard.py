@@ -10,7 +10,10 @@ from etcdtui.text import clean
 
 
 def copy_text(screen: Screen[Any], text: str, what: str = "") -> None:
-    """Copy ``text``, and say so: with its name, or with its first line. Without text it says that, too."""
+    """Copy ``text`` and show a notification with ``description``, or else with the text's first line.
+
+    If the text is empty, the notification says so.
+    """
     if not text.strip():
         screen.notify("There is nothing to copy here.", timeout=1.5, markup=False)
         return

@@ -1,4 +1,4 @@
-"""What tables and lists share: a cursor that stays on its entry, not on its position."""
+"""Base class of tables and lists, with a cursor that follows its entry when the entries move."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from etcdtui.ui.rendering.styled_text import palette_of
 
 
 class CursorView(ScrollView, can_focus=True):
-    """Subclasses keep ``keys``, those of the shown entries in order."""
+    """A view with a cursor. Subclasses keep the keys of the visible entries in ``keys``, in order."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("up,k", "step(-1)", "Up", show=False),
@@ -36,12 +36,12 @@ class CursorView(ScrollView, can_focus=True):
     cursor_key: str | None = None
 
     def show_move(self, before: int) -> None:
-        """Scroll to the cursor, which was at this position, and repaint."""
+        """Scroll to the cursor and repaint, after it has moved from ``previous_index``."""
         raise NotImplementedError
 
     @property
     def cursor(self) -> int:
-        """Position of the cursor; -1 without entries."""
+        """The index of the cursor, or -1 if there are no entries."""
         try:
             return self.keys.index(self.cursor_key)
         except ValueError:
@@ -53,7 +53,7 @@ class CursorView(ScrollView, can_focus=True):
         return self.rich_style + (styles.cursor if self.has_focus else styles.cursor_away)
 
     def set_keys(self, keys: Sequence[str], place: int) -> None:
-        """The cursor stays on its entry, or goes to this position if the entry is gone."""
+        """Replace the keys. The cursor stays on its entry, or moves to ``fallback_index`` if that is gone."""
         self.keys = keys
         if keys and self.cursor_key not in keys:
             self.cursor_key = keys[min(max(place, 0), len(keys) - 1)]
@@ -70,7 +70,7 @@ class CursorView(ScrollView, can_focus=True):
             self.post_message(self.Chosen(self.keys[self.cursor]))
 
     def click_on(self, place: int) -> None:
-        """The first click moves the cursor; only the second one chooses."""
+        """Move the cursor to the clicked entry, or choose the entry if the cursor is already on it."""
         if place == self.cursor:
             self.action_choose()
         else:

@@ -30,7 +30,7 @@ class DialogScreen(ModalScreen[Answer]):
 
     @property
     def around(self) -> int:
-        """Lines besides the text: frame, field and buttons, which must stay visible."""
+        """The lines needed for the frame, input field and buttons, which must stay visible."""
         return 8
 
     def on_resize(self) -> None:
@@ -38,7 +38,7 @@ class DialogScreen(ModalScreen[Answer]):
             body.grow()
 
     def dismiss(self, result: Answer | None = None) -> AwaitComplete:
-        """Closes once: Textual would close the screen below for a key that was pressed twice."""
+        """Close the dialog only once. On a repeated key, Textual would also close the screen below."""
         return super().dismiss(result) if self.is_active else AwaitComplete()
 
     def action_scroll_text(self, lines: int) -> None:
@@ -47,7 +47,7 @@ class DialogScreen(ModalScreen[Answer]):
 
 
 class Body(Lines, can_focus=False):
-    """Text as high as needed, or as there is room; then it scrolls."""
+    """The text of a dialog. It grows to fit its content, and scrolls once it fills the screen."""
 
     def __init__(self, paragraphs: Iterable[Paragraph]) -> None:
         super().__init__(classes="body")

@@ -13,13 +13,14 @@ from textual.binding import ActiveBinding
 from textual.strip import Strip
 from textual.widget import Widget
 
-KEPT = ("question_mark", "escape", "enter")  # help, the way back, and what the page is for
-AROUND = 3  # blanks of a key in cells; of the palette's key its border and blanks
+# never dropped: help, back, and the page's main action
+KEPT = ("question_mark", "escape", "enter")
+AROUND = 3  # the spaces around a key; for the palette key, its border and spaces
 
 
 @dataclass(frozen=True, slots=True)
 class Key:
-    """A key with its name on the screen. ``palette``: it stands on the right, behind a border."""
+    """A key as the footer shows it. The palette key is shown on the right, after a border."""
 
     key: str
     name: str
@@ -33,16 +34,16 @@ class Key:
 
 
 class KeyLine(Widget, can_focus=False):
-    """Shows as many keys as fit, the most needed ones first. A click on one presses it.
+    """Shows as many keys as fit, preferring the essential ones. Clicking a key presses it.
 
-    Textual's footer scrolls the last keys out of sight, and builds a widget for each key at every change of
-    the focus: with it, a page takes more than twice as long to open.
+    Textual's own footer scrolls the last keys out of view, and rebuilds a widget for each key whenever the
+    focus changes. With it, a page takes more than twice as long to open.
     """
 
     ALLOW_SELECT = False
     COMPONENT_CLASSES: ClassVar[set[str]] = {"keys--name", "keys--words", "keys--border"}
     DEFAULT_CSS = """
-    KeyLine {
+    KeyFooter {
         dock: bottom;
         height: 1;
         background: $surface;
@@ -54,7 +55,7 @@ class KeyLine(Widget, can_focus=False):
     """
 
     _keys: tuple[Key, ...] = ()
-    _ready = False  # not before the first keys are known
+    _ready = False  # False until the first bindings are known
 
     def on_mount(self) -> None:
         self.screen.bindings_updated_signal.subscribe(self, lambda _: self._bindings_changed())
@@ -69,7 +70,7 @@ class KeyLine(Widget, can_focus=False):
             self.update_keys()
 
     def update_keys(self) -> None:
-        """Repaint the keys if others are active."""
+        """Repaint the footer if the active keys have changed."""
         if not self.is_attached:
             return  # its screen was closed meanwhile
         keys = fitting(self._active(), self.app.size.width)
@@ -78,7 +79,7 @@ class KeyLine(Widget, can_focus=False):
             self.refresh()
 
     def _active(self) -> list[Key]:
-        """One key for each action, and last the one of the palette."""
+        """Return one key for each action, followed by the palette key."""
         active = self.screen.active_bindings
         palette = self.app.COMMAND_PALETTE_BINDING
         shown: dict[str, ActiveBinding] = {}
@@ -112,7 +113,7 @@ class KeyLine(Widget, can_focus=False):
         return Strip.join([Strip(left).adjust_cell_length(room, base), Strip(right)])
 
     def key_at(self, x: int) -> Key | None:
-        """The key in this column."""
+        """Return the key that is shown at column ``x``."""
         begin = 0
         for key in self._keys:
             start = self.size.width - key.width if key.palette else begin
@@ -123,7 +124,7 @@ class KeyLine(Widget, can_focus=False):
 
     def on_mouse_move(self, event: events.MouseMove) -> None:
         key = self.key_at(event.x)
-        tooltip = key.tooltip or None if key else None
+        tooltip = key.tooltip if key and key.tooltip else None
         if tooltip != self.tooltip:
             self.tooltip = tooltip
 
@@ -134,7 +135,7 @@ class KeyLine(Widget, can_focus=False):
 
 
 def fitting(keys: Sequence[Key], width: int) -> tuple[Key, ...]:
-    """The keys that fit, in their order. The palette, which is the last, goes first: the help names it."""
+    """Return the keys that fit, in order. The palette key is dropped first, since the help mentions it."""
     left = list(keys)
     while sum(key.width for key in left) > width + 1:  # the last blank may be cut off
         spare = [key for key in left if key.key not in KEPT]

@@ -13,7 +13,7 @@ from etcdtui.ui.rendering.styled_text import Paragraph, as_text, muted
 from etcdtui.ui.widgets.cursor_view import CursorView
 from etcdtui.ui.widgets.wrapped import Wrapped
 
-NOWHERE = -2  # position of the text for an empty list, which never has the cursor
+NOWHERE = -2  # for the text of an empty list, which never has the cursor
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,16 +25,18 @@ class Item:
 
 
 class Listing(Wrapped, CursorView):
-    """Items with a cursor. ``top_first``: a cursor at the top stays there
-    when another item becomes the first."""
+    """A list of items with a cursor.
+
+    With ``stick_to_top``, a cursor on the first item stays at the top when another item becomes the first.
+    """
 
     def __init__(self, *, empty: str = "", top_first: bool = False, **named: Any) -> None:
         super().__init__(**named)
         self._top_first = top_first
         self._empty = (Paragraph(muted(empty)),) if empty else ()
         self.items: tuple[Item, ...] = ()
-        self._place_of: tuple[int, ...] = (NOWHERE,)  # position of the item, by paragraph
-        self._height = 0  # height before the last resize
+        self._place_of: tuple[int, ...] = (NOWHERE,)  # the item that each paragraph belongs to
+        self._height = 0  # before the last resize
         self.set_paragraphs(self._empty)
 
     @property
@@ -87,11 +89,11 @@ class Listing(Wrapped, CursorView):
             self.call_after_refresh(self.reveal)
 
     def _rows(self) -> list[int]:
-        """The lines of the selected item."""
+        """Return the row numbers of the selected item's lines."""
         return [row for row, (number, _) in enumerate(self._wrapped) if self._place_of[number] == self.cursor]
 
     def _in_sight(self, height: int | None = None) -> bool:
-        """Whether the selected item is visible, so that the user has not scrolled away."""
+        """Return whether the selected item is visible, which means that the user has not scrolled away."""
         rows, top = self._rows(), self.scroll_offset.y
         return bool(rows) and top <= rows[0] < top + (self.size.height if height is None else height)
 

@@ -9,21 +9,21 @@ from textual import getters
 from etcdtui.ui.base import BaseApp
 from etcdtui.ui.widgets.dialog import DialogScreen
 
-SETTLE = 0.4  # seconds
+SETTLE = 0.4
 Answer = TypeVar("Answer")
 
 
 class DebouncedDialog(DialogScreen[Answer]):
-    """A dialog that may appear by itself, or whose answer counts."""
+    """Base class of dialogs that can pop up unprompted, or whose answer has consequences."""
 
     app = getters.app(BaseApp)
-    _quiet_from = float("inf")  # when typing paused; not before the dialog appears
+    _quiet_from = float("inf")  # the pause cannot start before the dialog appears
 
     def on_mount(self) -> None:
         self._quiet_from = self.app.clock()
 
     def deaf(self) -> bool:
-        """Whether to drop a key now. Each dropped key restarts the pause."""
+        """Return whether to drop a key that arrives now. Each dropped key restarts the pause."""
         now = self.app.clock()
         if now - self._quiet_from >= SETTLE:
             self._quiet_from = float("-inf")

@@ -22,17 +22,19 @@ from etcdtui.ui.widgets.cursor_view import CursorView
 
 T = TypeVar("T")
 Foot = Callable[[int, int], list[Line]]
-"""Builds fixed lines below the rows, for a width and a maximum number."""
+"""Builds the fixed lines below the rows, given the width and the maximum number of lines."""
 GAP = 2
 CURSOR = 2  # cells for the cursor symbol and a gap
-OPTIONAL = 5  # columns with at least this ``drop`` are shown only if there is spare room
+OPTIONAL = 5  # columns from this ``drop_rank`` on are shown only if there is spare width
 MEASURED = 200  # rows used to determine column widths
 
 
 @dataclass(frozen=True, slots=True)
 class Column(Generic[T]):
-    """A column: content and sort key of its cells. ``drop`` 0 is always shown; of the
-    others the highest is dropped first."""
+    """A column of a table.
+
+    A column with ``drop_rank`` 0 is always shown. Of the others, the highest rank is dropped first.
+    """
 
     title: str
     cell: Callable[[T], Span]
@@ -41,7 +43,7 @@ class Column(Generic[T]):
     least: int = 4
     most: int = 40
     drop: int = 0
-    comfort: int = 0  # width to shrink to before non-OPTIONAL columns are dropped
+    comfort: int = 0  # it shrinks to this before non-optional columns are dropped
 
 
 class Table(CursorView, Generic[T]):
@@ -49,14 +51,14 @@ class Table(CursorView, Generic[T]):
 
     ALLOW_SELECT = False
     DEFAULT_CSS = """
-    Table { height: 1fr; overflow-x: hidden; overflow-y: auto; scrollbar-size-vertical: 1; }
+    SortableTable { height: 1fr; overflow-x: hidden; overflow-y: auto; scrollbar-size-vertical: 1; }
     """
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("pageup", "page(-1)", "Page up", show=False),
         Binding("pagedown", "page(1)", "Page down", show=False),
         Binding("greater_than_sign,s", "sort_by(1)", "Sort by the next column", show=False),
-        Binding("less_than_sign", "sort_by(-1)", "Sort by the column before", show=False),
-        Binding("S", "turn_order", "Turn the order", show=False),
+        Binding("less_than_sign", "sort_by(-1)", "Sort by the previous column", show=False),
+        Binding("S", "reverse_order", "Reverse the order", show=False),
     ]
 
     def __init__(self, columns: Sequence[Column[T]], *, empty: str = "", **named: Any) -> None:
@@ -66,8 +68,8 @@ class Table(CursorView, Generic[T]):
         self._all: Sequence[T] = ()
         self._shown: list[T] = []
         self._cells: dict[str, tuple[Span, ...]] = {}
-        self._layout: list[tuple[int, int]] = []  # (column, width)
-        self._sorted: int | None = None  # column; None: the given order
+        self._layout: list[tuple[int, int]] = []  # (column index, width)
+        self._sorted: int | None = None  # None keeps the order in which the rows were given
         self._turned = False
         self._filter = ""
         self._foot_of: Foot | None = None
@@ -77,12 +79,12 @@ class Table(CursorView, Generic[T]):
         raise NotImplementedError
 
     def sign_of(self, row: T) -> Span:
-        """Symbol between the cursor and the row, padded to the lead-in."""
+        """Return the symbol to show between the cursor and the first column."""
         return " ", Role.PLAIN
 
     @property
     def lead_in(self) -> int:
-        """Cells before the first column."""
+        """The number of cells before the first column."""
         return CURSOR
 
     @property
@@ -117,7 +119,7 @@ class Table(CursorView, Generic[T]):
             self.refresh()
 
     def current_text(self) -> str:
-        """Text of the selected row, for the clipboard."""
+        """Return the text of the selected row, for the clipboard."""
         row = self.current
         return "" if row is None else "\t".join(text for text, _ in self._row_cells(row))
 
@@ -125,13 +127,16 @@ class Table(CursorView, Generic[T]):
         """Replace the rows, in the given order. Repaints only changed ones."""
         if rows is self._all:
             return
-        before, place = (self.keys, dict(self._cells)), self.cursor
+        previous_keys, previous_cells = self.keys, dict(self._cells)
+        place = self.cursor
         self._all = rows
         self._cells = {}
         self._arrange(place)
-        if before[0] == self.keys and len(self.keys) <= MEASURED:
+        if previous_keys == self.keys and len(self.keys) <= MEASURED:
             changed = [
-                n for n, row in enumerate(self._shown) if self._row_cells(row) != before[1].get(self.keys[n])
+                n
+                for n, row in enumerate(self._shown)
+                if self._row_cells(row) != previous_cells.get(self.keys[n])
             ]
             if self._measure():
                 self.refresh()
@@ -154,7 +159,7 @@ class Table(CursorView, Generic[T]):
             self.call_after_refresh(self.reveal)  # there may be less room for rows
 
     def _lay_foot(self) -> bool:
-        """Returns True if it changed. At least two rows stay visible."""
+        """Rebuild the lines below the rows, and return True if they changed. At least two rows stay visible."""
         # A scrollbar appears without an event, so a cell is reserved for it.
         width = self.scrollable_content_region.width - (not self.show_vertical_scrollbar)
         rows = min(len(self.keys), 2)
@@ -243,7 +248,7 @@ class Table(CursorView, Generic[T]):
         self.refresh()
 
     def _measure(self) -> bool:
-        """Choose columns and widths for the available space; returns True if they changed."""
+        """Choose the columns and their widths for the available space. Return True if they changed."""
         space = self.scrollable_content_region.width
         if not space:
             return False
@@ -262,7 +267,7 @@ class Table(CursorView, Generic[T]):
         return changed
 
     def _drop(self, kept: list[int], widths: list[int], space: int, least: int) -> None:
-        """Drop columns with at least this ``drop`` value, the least important first."""
+        """Drop columns of at least ``min_rank`` until the rest fit, the least important first."""
         while self._needed(kept, widths) > space and any(self._columns[n].drop >= least for n in kept):
             kept.remove(max(kept, key=lambda n: self._columns[n].drop))
 
@@ -293,9 +298,9 @@ class Table(CursorView, Generic[T]):
             return to_strip(self._foot[foot] if foot < len(self._foot) else (), width, styles, base)
         number = y - 1 + self.scroll_offset.y
         if not self._shown:
-            words = (
-                self.empty if not self._filter else f"Nothing here contains {self._filter!r}. esc shows all."
-            )
+            words = self.empty
+            if self._filter:
+                words = f"No row matches {self._filter!r}. Press Esc to show all."
             return to_strip(muted("  " + words) if y == 1 else (), width, styles, base)
         if number >= len(self._shown):
             return Strip.blank(width, base)

@@ -10,7 +10,7 @@ from etcdtui.ui.widgets.wrapped import Wrapped
 
 
 class Lines(Wrapped):
-    """Paragraphs one below another. ``follow`` keeps the end visible until the user scrolls up."""
+    """Shows paragraphs one below another. ``follow`` keeps the end visible until the user scrolls up."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("k", "scroll_up", "Up", show=False),

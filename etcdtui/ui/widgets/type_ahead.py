@@ -25,7 +25,7 @@ class TypedAhead:
         self._sent_to[event] = focused
 
     def sent_on(self, event: events.Key, field: MessagePump | None) -> bool:
-        """Forward an unhandled key to ``field``, which has the focus now; returns True if it was sent."""
+        """Forward an unhandled key to ``field``, which now has the focus. Return True if it was sent."""
         if field is None or self._sent_to.get(event) is field:
             return False
         again = copy_as_forwarded(event)

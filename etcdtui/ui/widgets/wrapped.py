@@ -20,7 +20,7 @@ class Wrapped(ScrollView, can_focus=True):
 
     ALLOW_SELECT = False
     DEFAULT_CSS = """
-    Wrapped { height: 1fr; overflow-x: hidden; overflow-y: auto; scrollbar-size-vertical: 1; }
+    WrappedView { height: 1fr; overflow-x: hidden; overflow-y: auto; scrollbar-size-vertical: 1; }
     """
 
     def __init__(self, **named: Any) -> None:
@@ -45,11 +45,11 @@ class Wrapped(ScrollView, can_focus=True):
             self._rewrap()
 
     def base_of(self, paragraph: int) -> Style:
-        """The background style of a paragraph."""
+        """Return the background style of the paragraph with this index."""
         return self.rich_style
 
     def height_for(self, width: int) -> int:
-        """Lines needed at this width."""
+        """Return the number of lines that the text needs at this width."""
         return sum(len(wrap(p.line, width, p.indent)) for p in self._paragraphs)
 
     def on_mount(self) -> None:
@@ -97,7 +97,7 @@ class Wrapped(ScrollView, can_focus=True):
         ]
 
     def lines_changed(self) -> None:
-        """Called when the number of lines has changed."""
+        """React to a change in the number of lines. Subclasses override this."""
 
     def notify_style_update(self) -> None:
         super().notify_style_update()
