@@ -219,7 +219,7 @@ class EtcdTui(VerbActions):
                 widget.refresh()
 
     async def on_event(self, event: events.Event) -> None:
-        """Drop input that reaches a dialog just after it opens, because it was meant for the previous screen."""
+        """Drop input that reaches a newly opened dialog, because it was meant for the previous screen."""
         if isinstance(event, events.Key | events.Paste) and not event.is_forwarded:
             if self.screen_stack and isinstance(self.screen, DebouncedDialog) and self.screen.deaf():
                 return

@@ -1,4 +1,4 @@
-"""Key bindings of all screens, also used for the footer and help. ``commands.py`` has the keys of commands."""
+"""Key bindings of all screens, also used for the footer and help. Command keys are in ``commands.py``."""
 
 from __future__ import annotations
 

@@ -23,7 +23,7 @@ WAITING = "Reading a snapshot from a follower. The snapshot is not kept."
 
 
 class SpaceScreen(ReadingPage):
-    """Measures the database on opening, and again only on request, because that transfers a whole snapshot."""
+    """Measures the database on opening and on request only, because that transfers a whole snapshot."""
 
     CSS_PATH = "styles/backup.tcss"
     AUTO_FOCUS = "#text"

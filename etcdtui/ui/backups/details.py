@@ -69,7 +69,7 @@ def checks(results: Sequence[Check]) -> list[Paragraph]:
 
 
 def again(verification: Reverification, present: ClusterVersion) -> list[Paragraph]:
-    """Render the result of verifying the local copy again. ``cluster_version`` is that of the open cluster."""
+    """Render the result of verifying the local copy again. ``cluster_version`` is the open cluster's."""
     sign, role = ("✓ ", Role.GOOD) if verification.good else ("✗ ", Role.BAD)
     sentences = [verification.snapshot.verdict]
     if verification.resources:

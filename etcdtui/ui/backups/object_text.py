@@ -30,7 +30,7 @@ Body = dict[str, Any]
 
 @dataclass(frozen=True, slots=True)
 class Version:
-    """An object as one backup or the cluster holds it. With neither ``body`` nor ``problem``, it is absent."""
+    """An object in one backup or the cluster. With neither ``body`` nor ``problem``, it is absent there."""
 
     place: str
     body: Body | None = None

@@ -74,7 +74,7 @@ class BackupsPane(Table[Row]):
         return sum(isinstance(row, Backup) for row in self._shown), len(self._known)
 
     def show(self, view: ClusterView) -> None:
-        """Update the table. Rows are reformatted only if backups or ages changed, as there can be thousands."""
+        """Update the table. It may have thousands of rows, so reformat only if backups or ages changed."""
         known, unlisted = view.known_backups, tuple(_unlisted(view))
         self._mark(view, known)
         if known is self._known and unlisted == self._unlisted and self._all:

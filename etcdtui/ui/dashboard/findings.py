@@ -1,4 +1,4 @@
-"""Pane with the findings. Each has one line for the problem and one for the next step; Enter shows details."""
+"""Pane with the findings, each as a problem and its next step. Enter shows the details."""
 
 from __future__ import annotations
 

@@ -14,7 +14,7 @@ LEAST = 5
 
 @dataclass(frozen=True, slots=True)
 class Arrangement:
-    """The visible panes. ``heights`` gives the lines of panes with a fixed height; the others share the rest."""
+    """The visible panes. Those in ``heights`` have a fixed number of lines; the others share the rest."""
 
     square: bool
     shown: tuple[int, ...]

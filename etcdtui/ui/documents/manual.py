@@ -77,7 +77,7 @@ class PageScreen(Page):
 
     @on(PageText.Followed)
     def _followed(self, event: PageText.Followed) -> None:
-        """Open a link to another page. A web address is copied instead, as this machine may have no browser."""
+        """Open a link to another page, or copy a web address, since this machine may have no browser."""
         event.stop()
         if "://" in event.link:
             copy_text(self, event.link)

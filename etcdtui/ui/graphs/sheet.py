@@ -152,7 +152,10 @@ def _render_graph(state: ScreenState, graph: Graph, width: int, height: int) -> 
 
 
 def _hold_back(graph: Graph, now: float) -> Graph:
-    """Return the graph without its newest points. They still change, and redrawing for each triples CPU use."""
+    """Return the graph without its newest points.
+
+    They are still changing, and redrawing for each change would triple the CPU use.
+    """
     lines = []
     for place, series in graph.lines:
         every = series.step if graph.end - graph.start == SPANS[0] else SHIFT

@@ -79,7 +79,7 @@ class Marks:
             self._probes[member_id] = probe
 
     def _in_turn(self, view: ClusterView, now: float) -> tuple[int, ...]:
-        """Return the marked IDs in marking order, except that the first removable member moves to the front."""
+        """Return the marked IDs in marking order, but with the first removable member at the front."""
         first = [one for one in self._names if self._may_go(view, one, now)][:1]
         return (*first, *(one for one in self._names if one not in first))
 

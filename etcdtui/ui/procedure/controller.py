@@ -185,7 +185,7 @@ class Control:
         return not ended and run is not None and run.finished is not None
 
     def ask_about_interrupted(self, *, wanted: bool = False) -> None:
-        """Look for interrupted runs in the background, and prompt about them. Runs at startup and on request."""
+        """Look for interrupted runs in the background and prompt about them, at startup or on request."""
         if self.running:
             self.show()
         elif not self._asking:

@@ -294,7 +294,7 @@ class ProcedureScreen(Page):
         self.app.push_screen(DetailsScreen(self.run, self._shown()))
 
     def action_leave(self) -> None:
-        """Discard a partly typed reason if there is one, else close the screen. The procedure keeps running."""
+        """Discard a partly typed reason, or else close the screen. The procedure keeps running."""
         if self._reasoning is not None:
             self._reasoning = None
             self.show_run()

@@ -88,7 +88,7 @@ def why_etcdctl(view: ClusterView) -> str:
 
 
 def aged(reading: Reading[Any], now: float, limit: float) -> str:
-    """Return the age of a stale reading, such as "40 s ago", or an empty string if it is current or missing."""
+    """Return a stale reading's age, such as "40 s ago", or an empty string if it is current or missing."""
     if reading.value is None or reading.current(now, limit) is not None:
         return ""
     return f"{text.age(reading.age(now))} ago"

@@ -159,7 +159,7 @@ class Table(CursorView, Generic[T]):
             self.call_after_refresh(self.reveal)  # there may be less room for rows
 
     def _lay_foot(self) -> bool:
-        """Rebuild the lines below the rows, and return True if they changed. At least two rows stay visible."""
+        """Rebuild the footer, leaving at least two rows visible. Return True if it changed."""
         # A scrollbar appears without an event, so a cell is reserved for it.
         width = self.scrollable_content_region.width - (not self.show_vertical_scrollbar)
         rows = min(len(self.keys), 2)
