@@ -20,7 +20,7 @@ TRIES = 3  # attempts, because a compaction may pass the chosen revision
 
 
 class Asking(Protocol):
-    """The part of ClusterAccess that is needed."""
+    """The part of ClusterAccess that the comparison needs."""
 
     def view(self) -> ClusterView: ...
     def runner(self, host: str) -> Runner: ...
@@ -28,8 +28,10 @@ class Asking(Protocol):
 
 
 def compare_hashes(world: Asking, without: Collection[int] = ()) -> Comparison:
-    """Compare all voters in the member list except ``without`` (IDs). Blocks; raises
-    Unreachable if no host can query etcd."""
+    """Compare the key hashes of all voters except those in ``excluded_ids``.
+
+    Blocks. Raises Unreachable if no host can query etcd.
+    """
     listed = world.view().members.value
     members = listed.members if listed else ()
     voters = [m for m in members if not m.learner and m.id not in without]
@@ -49,7 +51,7 @@ def compare_hashes(world: Asking, without: Collection[int] = ()) -> Comparison:
 def _lowest(
     runner: Runner, access: ClientAccess, voters: Sequence[Member]
 ) -> tuple[int, dict[int, HashAnswer]]:
-    """The lowest revision among the responding members, and the others with their errors."""
+    """Return the lowest revision among the responding members, and an error for each of the others."""
     revisions: list[int] = []
     missing: dict[int, HashAnswer] = {}
     for member in voters:
@@ -84,8 +86,10 @@ def _hash(runner: Runner, access: ClientAccess, member: Member, revision: int) -
 
 def _why(said: str) -> str:
     if "compacted" in said:
-        return "that revision is compacted there already"
+        return "it has already compacted that revision"
     if "future revision" in said:
-        return "it has not come to that revision yet"
+        return "it has not reached that revision yet"
     problem = causes.explain(said)
-    return problem.message if problem else clean(causes.last_words(said), 200) or "it gave no answer"
+    if problem:
+        return problem.message
+    return clean(causes.last_words(said), 200) or "it did not respond"

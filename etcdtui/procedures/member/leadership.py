@@ -1,4 +1,4 @@
-"""Transfer of leadership to another member: a procedure, and a step of others."""
+"""Transfers leadership to another member, as a procedure of its own or as a step of other procedures."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from etcdtui.text import clean
 KIND = "leadership"
 
 Etcdctl = Callable[[], tuple[str, ClientAccess]]
-"""A host with etcdctl, and its command prefix. Raises Unreachable."""
+"""Returns a host that has etcdctl, and how to call etcdctl there. Raises Unreachable."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,7 +39,10 @@ class Move:
 
 
 def move(leader: MemberHealth, to: MemberHealth, etcdctl: Etcdctl) -> Move:
-    """Transfer from ``leader`` to ``to``. Raises Unreachable if no host can run etcdctl."""
+    """Prepare the transfer from ``leader`` to ``new_leader``.
+
+    Raises Unreachable if no host can run etcdctl.
+    """
     host, access = etcdctl()
     # Only the leader itself can transfer leadership, so etcdctl must query its endpoint.
     url = leader.endpoint.url if leader.endpoint else leader.member.client_urls[0]
@@ -55,7 +58,7 @@ class LeadershipDecision:
 
 @dataclass(frozen=True, slots=True)
 class LeadershipRequest:
-    """Make this member leader; if it leads already, the best other one."""
+    """A request to make this member the leader or, if it already leads, the best other member."""
 
     member_id: int
     kind: ClassVar[str] = KIND
@@ -65,12 +68,15 @@ class LeadershipRequest:
 
 
 def plan(view: ClusterView, member_id: int, etcdctl: Etcdctl, *, procedure_id: str) -> Procedure:
-    """Make this member leader; if it leads already, the best other one. Raises NotAllowed."""
+    """Plan to make this member the leader or, if it already leads, the best other member.
+
+    Raises NotAllowed.
+    """
     health = judge(view)
     row, leader = health.member(member_id), health.leader
     if row is None:
         raise NotAllowed(
-            f"{view.name} has no member {member_id:x}, as far as is known.",
+            f"{view.name} has no known member {member_id:x}.",
             "Wait until its members are shown, then choose one of them.",
             code=Refusal.BAD_REQUEST,
         )
@@ -83,7 +89,7 @@ def plan(view: ClusterView, member_id: int, etcdctl: Etcdctl, *, procedure_id: s
     to = heir(view, member_id) if leader is row else row
     if to is None:
         raise NotAllowed(
-            f"No other member can lead now: {leader.member.label} stays leader.",
+            f"No other member can lead now, so {leader.member.label} stays leader.",
             "The others must be healthy and close behind the leader.",
             code=Refusal.MEMBER_UNHEALTHY,
         )
@@ -98,7 +104,7 @@ def plan(view: ClusterView, member_id: int, etcdctl: Etcdctl, *, procedure_id: s
         ) from exc
     reasons = [fit.reason]
     if leader is row:
-        reasons.append(f"{to.member.label} is the healthiest follower, and closest behind the leader.")
+        reasons.append(f"{to.member.label} is the healthiest and most up-to-date follower.")
     return build(procedure_id, view.name, decided, tuple(reasons))
 
 
@@ -109,7 +115,7 @@ def build(
     step = Step(
         key="move",
         title=f"Move leadership to {moved.name}",
-        why="It takes milliseconds, without an election. Clients may repeat a request.",
+        why="It takes milliseconds and needs no election. Clients may have to retry a request.",
         action=HostCommand(moved.argv, explain=explain(moved)),
         host=moved.host,
         gate=_gate(name, moved),
@@ -128,7 +134,7 @@ def build(
 
 
 def led_by(moved: Move, before: str) -> Change:
-    """The declared change of a step that moves leadership away from the member ``before``."""
+    """Declare the change made by a step that moves leadership away from ``previous_leader``."""
     return Change(f"{moved.name} becomes leader", f":leader {before}")
 
 
@@ -142,10 +148,10 @@ def _gate(name: str, moved: Move) -> Gate:
 
 
 def may_lead(view: ClusterView, member_id: int, name: str) -> CheckResult:
-    """Whether the member can lead, according to the view."""
+    """Check that the member can become leader, according to the view."""
     row = judge(view).member(member_id)
     if row is None or not row.well or row.role != "follower":
-        state = in_words(row.state) if row and not row.well else "is no follower now"
+        state = in_words(row.state) if row and not row.well else "is not a follower now"
         return CheckResult(False, f"{name} {state}: it cannot become leader.")
     if row.lag is None or row.lag > LAGGING:
         return CheckResult(False, f"{name} is too far behind to become leader.")
@@ -159,21 +165,21 @@ def fit_to_lead(world: StepContext, moved: Move) -> CheckResult:
 
 @precheck(Refusal.STATE_CHANGED)
 def still_leads(world: StepContext, member_id: int, name: str) -> CheckResult:
-    """The member queried by the command is still the leader."""
+    """Check that the member to which the command is sent is still the leader."""
     leader = judge(world.view()).leader
     if leader is None:
-        return CheckResult(False, "No member is known to lead at this moment.")
+        return CheckResult(False, "There is no known leader right now.")
     if leader.member.id != member_id:
-        return CheckResult(False, f"{leader.member.label} leads now, not {name}: plan it again.")
+        return CheckResult(False, f"{leader.member.label} leads now, not {name}. Make a new plan.")
     return CheckResult(True, f"{name} leads.")
 
 
 @deferred
 def another_leads(world: StepContext, member_id: int, name: str) -> CheckResult:
-    """Another member leads, so that this one can stop."""
+    """Check that another member is the leader, so that this one can stop."""
     leader = judge(world.view()).leader
     if leader is None:
-        return CheckResult(False, "No member is known to lead at this moment.")
+        return CheckResult(False, "There is no known leader right now.")
     if leader.member.id == member_id:
         return CheckResult(False, f"{name} still leads.")
     return CheckResult(True, f"{leader.member.label} leads now, not {name}.")
@@ -183,21 +189,21 @@ def another_leads(world: StepContext, member_id: int, name: str) -> CheckResult:
 def leads(world: StepContext, moved: Move) -> CheckResult:
     leader = judge(world.view()).leader
     if leader is None:
-        return CheckResult(False, "No member is known to lead at this moment.")
+        return CheckResult(False, "There is no known leader right now.")
     if leader.member.id != moved.to:
         return CheckResult(False, f"{leader.member.label} leads, not {moved.name}.")
     return CheckResult(True, f"{moved.name} leads now.")
 
 
 def explain(moved: Move) -> Callable[[int, str], str]:
-    """Known failures of the command as sentences."""
+    """Return a function that turns known failures of the command into error messages."""
 
     def words(status: int, output: str) -> str:
         problem = causes.explain(output)
         if problem is None:
             return ""
         return (
-            f"Leadership was not moved: etcdctl on {moved.host} ended with exit code {status}: "
+            f"Leadership was not moved. etcdctl on {moved.host} exited with code {status}: "
             f"{problem.message}. Last output: “{clean(causes.last_words(output))}”."
         )
 

@@ -39,8 +39,8 @@ from etcdtui.text import age
 
 KIND = "maintenance"
 STEADY = 5.0  # seconds for which a returned member must stay healthy
-PLACES = 15.0  # seconds for new lists of all backup locations
-REMIND = 600.0  # seconds between reminders of a waiting step
+PLACES = 15.0  # seconds to wait for fresh listings of all backup locations
+REMIND = 600.0  # seconds between reminders while a step waits
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +56,7 @@ class MaintenanceDecision:
 
 @dataclass(frozen=True, slots=True)
 class MaintenanceRequest:
-    """Check whether this member may go down now, and wait for its return."""
+    """A request to check whether this member can go down now, and to wait for its return."""
 
     member_id: int
     kind: ClassVar[str] = KIND
@@ -66,14 +66,15 @@ class MaintenanceRequest:
 
 
 def plan(view: ClusterView, member_id: int, etcdctl: Etcdctl, *, procedure_id: str) -> Procedure:
-    """Plan the maintenance of one member. If it must not go down now, the plan warns and its check refuses.
+    """Plan the maintenance of one member.
 
-    Raises NotAllowed for an unknown member.
+    If the member must not go down now, the plan carries a warning and its first step refuses. Raises
+    NotAllowed for an unknown member.
     """
     row = judge(view).member(member_id)
     if row is None:
         raise NotAllowed(
-            f"{view.name} has no member {member_id:x}, as far as is known.",
+            f"{view.name} has no known member {member_id:x}.",
             "Wait until its members are shown, then choose one of them.",
             code=Refusal.BAD_REQUEST,
         )
@@ -89,15 +90,17 @@ def plan(view: ClusterView, member_id: int, etcdctl: Etcdctl, *, procedure_id: s
 
 
 def _move(view: ClusterView, row: MemberHealth, etcdctl: Etcdctl) -> tuple[Move | None, tuple[str, ...]]:
-    """The transfer of leadership, or the reason why there is none;
-    neither if the member is not the leader."""
+    """Return the leadership transfer, or the reason why there is none.
+
+    Return neither if the member is not the leader.
+    """
     if row.role != "leader":
         return None, ()
     to = heir(view, row.member.id)
     if view.read_only:
-        return None, (f"{view.name} is opened read-only: leadership is not moved first.",)
+        return None, (f"{view.name} is open read-only, so leadership will not be moved first.",)
     if to is None:
-        return None, ("No other member can lead now: leadership is not moved first.",)
+        return None, ("No other member can lead now, so leadership will not be moved first.",)
     try:
         return leadership.move(row, to, etcdctl), ()
     except EtcdTuiError as exc:
@@ -105,8 +108,9 @@ def _move(view: ClusterView, row: MemberHealth, etcdctl: Etcdctl) -> tuple[Move 
 
 
 def _reasons(answer: MaintenanceVerdict) -> tuple[str, ...]:
-    """The verdict, then reasons that it does not mention, the most severe first."""
-    mentioned = Weight.WARNING if answer.allowed else Weight.NO  # of which the verdict gives the first
+    """Return the verdict's message, then the reasons that it does not mention, most severe first."""
+    # The verdict already gives the first reason of this weight.
+    mentioned = Weight.WARNING if answer.allowed else Weight.NO
     signs = {Weight.NO: "No: ", Weight.WARNING: "Warning: ", Weight.OK: ""}
     rest = (
         f"{sign}{sentence}"
@@ -117,25 +121,22 @@ def _reasons(answer: MaintenanceVerdict) -> tuple[str, ...]:
 
 
 def _further(answer: MaintenanceVerdict) -> tuple[str, ...]:
-    """Reasons against it after the first, which the verdict gives."""
+    """Return the reasons against the maintenance except the first, which the verdict already gives."""
     return answer.of(Weight.NO)[1:]
 
 
 def _summary(answer: MaintenanceVerdict, move: Move | None, unmoved: tuple[str, ...]) -> Labelled:
-    """The verdict and its most important reasons."""
+    """Return the summary rows: the verdict and its most important reasons."""
     if not answer.allowed:
         return tuple(("Also", sentence) for sentence in _further(answer)[:3])
-    warnings, rest = (*answer.of(Weight.WARNING), *unmoved), answer.rest
-    kept = (
-        f"kept: {rest.healthy} of {rest.voters} members healthy meanwhile, {rest.needed} needed"
-        if rest
-        else ""
-    )
-    return (
-        ("Reboot", f"yes, after leadership moves to {move.name}" if move else "yes, now"),
-        *((("Quorum", kept),) if kept else ()),
-        *(("Warning", sentence) for sentence in warnings[:2]),
-    )
+    warnings = (*answer.of(Weight.WARNING), *unmoved)
+    rest = answer.rest
+    rows = [("Reboot", f"yes, after leadership moves to {move.name}" if move else "yes, now")]
+    if rest:
+        healthy_text = f"{rest.healthy} of {rest.voters} members stay healthy"
+        rows.append(("Quorum", f"holds: {healthy_text}, {rest.needed} needed"))
+    rows.extend(("Warning", sentence) for sentence in warnings[:2])
+    return tuple(rows)
 
 
 def build(
@@ -146,14 +147,14 @@ def build(
         Step(
             key="check",
             title=f"Check if {name} can go down",
-            why="Quorum, health, rollouts, alarms and the last backup are read again.",
+            why="Quorum, health, rollouts, alarms and the last backup are checked again.",
             prechecks=(_may_go(decided),),
             skippable=False,
         ),
         Step(
             key="down",
             title=f"Reboot {name}",
-            why="etcdtui reboots nothing itself: run the commands, and it watches.",
+            why="etcdtui does not reboot nodes. Run the commands while it watches.",
             action=ManualTask(_down(decided)),
             host=decided.host,
             prechecks=(watch.may_still_go,),
@@ -167,12 +168,12 @@ def build(
             action=ManualTask(_up(decided)),
             host=decided.host,
             verify=Goal(watch.returned, REMIND),
-            cancel=f"{name} may still be down: take no other member down before it is back.",
+            cancel=f"{name} may still be down. Do not take another member down until it is back.",
         ),
         Step(
             key="next",
             title="Check which node is next",
-            why="One after another, each only when all others are healthy.",
+            why="Take nodes down one at a time, and only when all others are healthy.",
             prechecks=(watch.next_one,),
             skippable=False,
         ),
@@ -208,7 +209,7 @@ def _move_step(decided: MaintenanceDecision, move: Move) -> Step:
         host=move.host,
         gate=Gate(
             GateKind.CONFIRM,
-            prompt=f"Move leadership to {move.name} first? Else writes wait for an election.",
+            prompt=f"Move leadership to {move.name} first? Otherwise, writes wait for an election.",
             optional=True,
             command=f"etcdctl move-leader {move.to:x}",
             action="Move",
@@ -233,13 +234,16 @@ def _may_go(world: StepContext, decided: MaintenanceDecision) -> CheckResult:
 
 @dataclass(slots=True)
 class _Watch:
-    """When the member went down and returned, epoch seconds. Lost on a resume, after
-    which only new events are reported."""
+    """Tracks when the member went down and when it returned, in epoch seconds.
+
+    This state is lost when a run is resumed, so only later events are reported then.
+    """
 
     decided: MaintenanceDecision
-    since: float | None = field(default=None, init=False)  # down
-    well: float | None = field(default=None, init=False)  # healthy without interruption
-    length: float | None = field(default=None, init=False)  # of the outage, seconds
+    since: float | None = field(default=None, init=False)
+    # start of the current period of uninterrupted health
+    well: float | None = field(default=None, init=False)
+    length: float | None = field(default=None, init=False)
 
     def already_gone(self, world: StepContext) -> CheckResult:
         view = world.view()
@@ -253,7 +257,7 @@ class _Watch:
         )
 
     def may_still_go(self, world: StepContext) -> CheckResult:
-        """A member that is already down needs no permission."""
+        """Check that the member can still be taken down. One that is already down always passes."""
         seen = self.already_gone(world)
         return seen if seen.allowed else _may_go(self.decided)(world)
 
@@ -284,7 +288,7 @@ class _Watch:
         return CheckResult(True, f"{seen.reason} It was down for {age(self.length)}. {ail}".strip())
 
     def next_one(self, world: StepContext) -> CheckResult:
-        """Information only: whatever it says, this member's maintenance is done."""
+        """Report which node can go next. This always passes, because this member's maintenance is done."""
         decided = self.decided
         long = f" after {age(self.length)}" if self.length is not None else ""
         safe = safe_to_take_one_down(world.look_at_places(PLACES), done=(decided.member,))
@@ -294,4 +298,4 @@ class _Watch:
 
     def _away(self) -> str:
         since = time.strftime("%H:%M:%S", time.localtime(self.since))
-        return f"{self.decided.name} is down since {since}."
+        return f"{self.decided.name} has been down since {since}."

@@ -1,4 +1,4 @@
-"""Refusal of a maintenance that needs no plan: the member is down already, or the quorum is lost. Pure."""
+"""Refuses a maintenance without planning it if the member is already down or quorum is lost. No I/O."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from etcdtui.refusals import Refusal
 
 
 def known_refusal(view: ClusterView, member_id: int) -> NotAllowed | None:
-    """The decision, one reason, and the next step. None if only a plan can tell."""
+    """Return the refusal, with one reason and the next step, or None if it takes a plan to decide."""
     health = judge(view)
     row = health.member(member_id)
     lost = health.level is Level.NO_QUORUM
@@ -26,7 +26,7 @@ def known_refusal(view: ClusterView, member_id: int) -> NotAllowed | None:
             way=advise_recovery(view, health),
         )
     if lost:
-        sentence = f"{name} is already down. Take no other node down: quorum is lost."
+        sentence = f"{name} is already down. Quorum is lost, so do not take another node down."
         return NothingToDo(sentence, advise_recovery(view, health).sentence)
-    sentence = f"{name} is already down. Take no other node down until it is healthy."
+    sentence = f"{name} is already down. Do not take another node down until it is healthy."
     return NothingToDo(sentence, advise_member(view, health, row).sentence)

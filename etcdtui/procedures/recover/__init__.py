@@ -1,1 +1,1 @@
-"""Putting deleted objects back from a backup, through the Kubernetes API."""
+"""Recovers deleted objects from a backup through the Kubernetes API."""

@@ -1,4 +1,4 @@
-"""Makes an object of a backup fit to be created again: without what belonged to its former life. Pure."""
+"""Prepares an object from a backup to be created again, by removing its outdated fields. No I/O."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ Body = dict[str, Any]
 TOKEN = "kubernetes.io/service-account-token"
 
 _GENERATED_NAME = re.compile(r".+-(token|dockercfg)-[bcdfghjklmnpqrstvwxz2456789]{5}")
-_SERVING = tuple(f"service.{age}.openshift.io/originating-service-name" for age in ("alpha", "beta"))
+_SERVING = tuple(f"service.{stage}.openshift.io/originating-service-name" for stage in ("alpha", "beta"))
 _JOB_UIDS = ("controller-uid", "batch.kubernetes.io/controller-uid")
 _OUTDATED_ANNOTATIONS = (
     "pv.kubernetes.io/bind-completed",
@@ -29,7 +29,7 @@ _OUTDATED_ANNOTATIONS = (
 
 
 class Ref(NamedTuple):
-    """Names an object; ``version`` is its apiVersion."""
+    """Identifies an object. ``version`` is its apiVersion."""
 
     version: str
     kind: str
@@ -38,13 +38,13 @@ class Ref(NamedTuple):
 
     @property
     def group_kind(self) -> str:
-        """With its group, because custom resources are called Service or Job, too."""
+        """The kind with its API group, because custom resources can also be called Service or Job."""
         group = self.version.rpartition("/")[0]
         return f"{self.kind}.{group}" if group else self.kind
 
     @property
     def identity(self) -> tuple[str, str, str]:
-        """The same in every version of the API."""
+        """A key for the object that is the same in every version of the API."""
         return self.group_kind, self.namespace, self.name
 
     def refer_to_owner(self, entry: Mapping[str, Any]) -> Ref:
@@ -59,7 +59,7 @@ def refer_to(body: Body) -> Ref:
 
 
 def is_generated_secret(secret: Body) -> bool:
-    """A token or pull secret of a service account, or the certificate of a service."""
+    """Return whether this is a service account's token or pull secret, or a service's certificate."""
     if any(name in dict_at(secret, "metadata", "annotations") for name in _SERVING):
         return True
     of_account = secret.get("type") in (TOKEN, "kubernetes.io/dockercfg")
@@ -67,21 +67,21 @@ def is_generated_secret(secret: Body) -> bool:
 
 
 def list_own_secrets(account: Body, field: str) -> list[Mapping[str, Any]]:
-    """The secrets that a person linked to a service account."""
+    """Return the secrets that a user linked to a service account."""
     return [one for one in dicts_at(account, field) if not _GENERATED_NAME.fullmatch(text_at(one, "name"))]
 
 
 def prepare_body(stored: Body, reason: Reason, find: Callable[[Ref], Body | None]) -> Body:
-    """What is sent to the server. ``find`` gives a live object."""
+    """Return the body to send to the API server. ``find_live`` looks up an object in the cluster."""
     ref, body = refer_to(stored), deepcopy(strip_server_fields(stored))
     metadata, spec = body.setdefault("metadata", {}), body.get("spec")
     _drop(metadata, "ownerReferences")
-    # The garbage collector deletes an object whose owners have other UIDs than it names.
-    owners = [
-        {**entry, "uid": text_at(owner, "metadata", "uid")}
-        for entry in dicts_at(stored, "metadata", "ownerReferences")
-        if (owner := find(ref.refer_to_owner(entry))) and not value_at(owner, "metadata", "deletionTimestamp")
-    ]
+    # The garbage collector deletes an object whose owner references have outdated UIDs.
+    owners = []
+    for entry in dicts_at(stored, "metadata", "ownerReferences"):
+        owner = find(ref.refer_to_owner(entry))
+        if owner and not value_at(owner, "metadata", "deletionTimestamp"):
+            owners.append({**entry, "uid": text_at(owner, "metadata", "uid")})
     if owners:
         metadata["ownerReferences"] = owners
     _drop(metadata.get("annotations"), *_OUTDATED_ANNOTATIONS)
@@ -107,7 +107,10 @@ def prepare_body(stored: Body, reason: Reason, find: Callable[[Ref], Body | None
 
 
 def list_attempts(body: Body) -> Iterator[tuple[Body, str]]:
-    """The bodies to try in turn, each with what is new in it: a Service keeps its addresses if free."""
+    """Yield the bodies to try in turn, each with a description of the fields that get new values.
+
+    A Service keeps its addresses and ports if they are still free.
+    """
     yield body, ""
     if refer_to(body).group_kind != "Service":
         return
@@ -138,7 +141,10 @@ def _without_ports(service: Body) -> Body:
 
 
 def release_volume(volume: Body) -> Body | None:
-    """The patch after which a retained volume waits for a new claim of the old name; None if it does."""
+    """Return the patch that makes a retained volume wait for a new claim with the old name.
+
+    Return None if the volume is already waiting.
+    """
     if not value_at(volume, "spec", "claimRef", "uid"):
         return None
     return {

@@ -21,12 +21,17 @@ from etcdtui.procedures.recover.fates import is_deleting, judge_claim, refer_to_
 from etcdtui.procedures.recover.live_objects import LiveObjects
 from etcdtui.text import clean
 
-TRIES = 3  # of a write that ends in a server error: a webhook that is down answers so for ever
+# Limits retries after server errors, because a webhook that is down causes one every time.
+TRIES = 3
 
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """``refusal``: why it is not there. ``existed``: it was there already. ``renewed``: what is new in it."""
+    """The result of creating one object.
+
+    ``refusal`` says why it was not created, ``existed`` that it was already there, and ``reassigned`` which
+    of its fields got new values.
+    """
 
     refusal: str = ""
     existed: bool = False
@@ -36,13 +41,17 @@ class Outcome:
 def create_object(
     live: LiveObjects, item: Item, stored: Body, before_change: Callable[[], None], *, dry: bool = False
 ) -> Outcome:
-    """Raises what concerns all objects alike: Unreachable, AuthFailed."""
+    """Create one object from the backup, unless its name is taken.
+
+    Raises only the errors that affect all objects alike, such as Unreachable and AuthFailed.
+    """
     for _ in range(TRIES):
         try:
             return _create(live, item, stored, before_change, dry)
         except DatabaseFull:
             raise
-        except (WriteUnconfirmed, Conflict) as error:  # the next try reads what is there now
+        # The next attempt reads the current state
+        except (WriteUnconfirmed, Conflict) as error:
             refusal = error.message
         except (Forbidden, Invalid, NotFound) as error:
             return Outcome(clean(error.message))
@@ -54,7 +63,9 @@ def _create(
 ) -> Outcome:
     ref = refer_to(stored)
     if found := live.find(ref):
-        return Outcome("One of this name is being deleted.") if is_deleting(found) else Outcome(existed=True)
+        if is_deleting(found):
+            return Outcome("An object with this name is being deleted.")
+        return Outcome(existed=True)
     body = prepare_body(stored, item.reason, live.find)
     if item.reason is Reason.VOLUME_KEPT and not dry:
         volume = live.find(refer_to_volume(stored))

@@ -1,4 +1,4 @@
-"""What a recovery does with each object. It is recorded, so it holds names and never a body."""
+"""What a recovery does with each object. This is stored in the journal, so it holds names, never bodies."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from etcdtui.text import clean
 class Fate(Enum):
     CREATE = auto()
     EXISTS = auto()
-    LEFT = auto()  # to controllers
-    ENDED = auto()  # it must not run or live again
-    LOST = auto()  # it cannot come back
+    LEFT = auto()
+    ENDED = auto()  # it must not run or exist again
+    LOST = auto()
 
 
 class Reason(StrEnum):
-    """Why an object has its fate. The values stand in the journal."""
+    """Why an object has its disposition. The values are stored in the journal."""
 
     MISSING = "missing"
     VOLUME_KEPT = "volume-kept"
@@ -68,7 +68,7 @@ _FATES = {
 
 
 class Stage(StrEnum):
-    """In the order of creation; each is a step."""
+    """The groups of objects, in the order of creation. Each stage is one step."""
 
     NAMESPACES = "namespaces"
     ACCESS = "access"
@@ -80,8 +80,11 @@ class Stage(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Item:
-    """One object of the backup. ``detail`` belongs to the reason; ``unknown``: fields that cannot be decoded;
-    ``objection``: why the server refused it in a dry run."""
+    """One object in the backup.
+
+    ``detail`` adds to the reason. ``unknown`` lists the fields that cannot be decoded. ``objection`` is why
+    the server rejected the object in a dry run.
+    """
 
     key: str
     kind: str
@@ -98,7 +101,7 @@ class Item:
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """The files of the backup on this machine. ``cluster_id``: of the cluster that the plan was made for."""
+    """The local files of the backup. ``cluster_id`` identifies the cluster that the plan was made for."""
 
     stamp: str
     snapshot: str
@@ -109,8 +112,11 @@ class Source:
 
 @dataclass(frozen=True, slots=True)
 class RecoverDecision:
-    """``items`` are in the order of creation. ``namespaces``: those that they lie in. ``tried``: how many the
-    server saw in a dry run. Without a ``phrase`` the gate is a plain confirmation."""
+    """The parameters of a recovery, as stored in its record.
+
+    ``items`` are in the order of creation, and ``namespaces`` are the namespaces that contain them. ``tried``
+    counts the items sent to the server in a dry run. Without a ``phrase``, the gate is a plain confirmation.
+    """
 
     source: Source
     namespaces: tuple[str, ...]

@@ -1,4 +1,7 @@
-"""Decides what becomes of each object of a backup, and in which order. Pure: ``Present`` tells what is."""
+"""Decides what to do with each object in a backup, and in which order.
+
+The module does no I/O itself. It reads the cluster's current state through ``LiveObjectReader``.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +47,7 @@ _ORDER: Mapping[Stage, Sequence[str]] = {
         "Job.batch",
         "Pod",
     ),
-    # A new quota refuses everything until its controller has counted.
+    # A new quota rejects everything until its controller has calculated the usage.
     Stage.OTHERS: ("*", "ResourceQuota"),
 }
 _PLACES = [(stage, kind) for stage, kinds in _ORDER.items() for kind in kinds]
@@ -61,17 +64,17 @@ _GENERATED_NAMES = {
     "ConfigMap": {"kube-root-ca.crt", "openshift-service-ca.crt"},
     "ServiceAccount": {"default", "builder", "deployer"},
 }
-# A controller would make these again, but not the same: another password, an empty volume.
+# A controller would recreate these with different contents, such as a new password or an empty volume.
 _DATA = {"Secret", "ConfigMap", "PersistentVolumeClaim"}
 _OPERATOR, _SUBSCRIPTION = "ClusterServiceVersion.operators.coreos.com", "Subscription.operators.coreos.com"
-# Objects that are orders: to create one again would restore, migrate or build again.
+# These objects trigger an action: recreating one would run the restore, migration or build again.
 _ONE_SHOT = re.compile(r"(?!Scheduled)\w*(Backup|Build|Clone|Migration|Restore|Run|Snapshot|Workflow)\..*")
 _LAST_PHASES = ("Succeeded", "Failed", "Complete", "Completed")
 _JOB_ENDS = {"Complete", "Failed", "SuccessCriteriaMet", "FailureTarget"}
 
 
 class Present(Protocol):
-    """The cluster now."""
+    """Read access to the objects that are in the cluster now."""
 
     def serves(self, version: str, kind: str) -> bool: ...
     def find(self, ref: Ref) -> Body | None: ...
@@ -84,7 +87,7 @@ class Verdict(NamedTuple):
 
 
 def decide_fates(objects: Sequence[StoredObject], present: Present) -> tuple[Item, ...]:
-    """An item for each object, in the order of creation."""
+    """Return an item for each object, in the order of creation."""
     chosen = {refer_to(one.body).identity: one.body for one in objects if one.body}
     judge = _Judge(chosen, present)
     items = []
@@ -92,7 +95,8 @@ def decide_fates(objects: Sequence[StoredObject], present: Present) -> tuple[Ite
         if one.body is None:
             items.append(Item(one.key, one.name.kind, one.name.name, Reason.UNREADABLE, detail=one.problem))
             continue
-        ref, (stage, _) = refer_to(one.body), _PLACES[_rank(one.body)]
+        ref = refer_to(one.body)
+        stage, _ = _PLACES[_rank(one.body)]
         reason, detail = judge.decide(one.body)
         items.append(Item(one.key, ref.kind, ref.name, reason, stage, detail, one.unknown))
     return tuple(items)
@@ -103,7 +107,7 @@ def _rank(body: Body | None) -> int:
 
 
 def judge_claim(claim: Body, volume: Body | None) -> Verdict:
-    """Whether a claim that was bound can have its volume again."""
+    """Decide whether a claim that was bound can be bound to its volume again."""
     ref, name = refer_to(claim), text_at(claim, "spec", "volumeName")
     if volume is None:
         return Verdict(Reason.VOLUME_GONE, name)
@@ -128,9 +132,13 @@ def is_deleting(body: Body | None) -> bool:
 
 
 def _is_finished(body: Body) -> bool:
-    """Builds, pipeline runs and their like note their end as Jobs do."""
+    """Return whether the object has run to completion.
+
+    Builds, pipeline runs and similar objects record their completion the way Jobs do.
+    """
     kind, status = refer_to(body).group_kind, dict_at(body, "status")
-    if kind == "Pod":  # one that runs once may have ended after the backup, and cannot be suspended
+    # A run-once pod may have finished after the backup, and a pod cannot be suspended.
+    if kind == "Pod":
         once = text_at(body, "spec", "restartPolicy") in ("Never", "OnFailure")
         return once or status.get("phase") in _LAST_PHASES
     ends = {one.get("type") for one in dicts_at(status, "conditions") if one.get("status") == "True"}
@@ -157,12 +165,16 @@ class _Judge:
     def decide(self, body: Body) -> Verdict:
         ref = refer_to(body)
         if ref.identity not in self._verdicts:
-            self._verdicts[ref.identity] = Verdict(Reason.OWNER_GONE)  # for owners in a circle
+            # Set a provisional verdict first, so that a cycle of owners cannot recurse forever.
+            self._verdicts[ref.identity] = Verdict(Reason.OWNER_GONE)
             self._verdicts[ref.identity] = self._failing.get(ref.version) or self._ask(body)
         return self._verdicts[ref.identity]
 
     def _ask(self, body: Body) -> Verdict:
-        """OpenShift's own kinds have another server, which may be down alone."""
+        """Classify the object, and turn API errors into verdicts.
+
+        OpenShift's own kinds are served by a separate API server, which can be down on its own.
+        """
         ref = refer_to(body)
         try:
             return self._judge(body)
@@ -194,7 +206,7 @@ class _Judge:
         return Verdict(Reason.DELETING) if live else self._judge_missing(body)
 
     def _find(self, ref: Ref) -> Body | None:
-        """The object that will be there: the live one, else the one that comes back."""
+        """Return the object that will exist after the recovery: the live one, or else the recovered one."""
         return self._present.find(ref) or self._chosen.get(ref.identity)
 
     def _leave_to_controller(self, body: Body) -> Verdict | None:
@@ -206,11 +218,9 @@ class _Judge:
         if kind == _OPERATOR:
             copied = value_at(body, "metadata", "labels", "olm.copiedFrom")
             subscribed = any(one[:2] == (_SUBSCRIPTION, ref.namespace) for one in self._chosen)
-            return (
-                Verdict(Reason.GENERATED)
-                if copied or subscribed
-                else Verdict(Reason.OWNER_GONE, "Subscription")
-            )
+            if copied or subscribed:
+                return Verdict(Reason.GENERATED)
+            return Verdict(Reason.OWNER_GONE, "Subscription")
         if kind == "Secret" and is_generated_secret(body):
             return Verdict(Reason.GENERATED)
         if kind == "Endpoints":
@@ -223,9 +233,10 @@ class _Judge:
                 stored = self._chosen.get(owner.identity) or self._chosen.get(
                     owner._replace(namespace="").identity
                 )
-                there = (
-                    self.decide(stored).reason.fate is not Fate.LOST if stored else self._present.find(owner)
-                )
+                if stored:
+                    there = self.decide(stored).reason.fate is not Fate.LOST
+                else:
+                    there = bool(self._present.find(owner))
                 return Verdict(Reason.OWNED if there else Reason.OWNER_GONE, f"{owner.kind} {owner.name}")
         return None
 
@@ -254,7 +265,7 @@ class _Judge:
 
 
 def _list_settings(account: Body) -> list[str]:
-    """What a person added to a service account that the cluster makes."""
+    """Return what a user added to a service account that the cluster generates."""
     secrets = (*list_own_secrets(account, "imagePullSecrets"), *list_own_secrets(account, "secrets"))
     notes = dict_at(account, "metadata", "annotations")
     return [
@@ -265,6 +276,9 @@ def _list_settings(account: Body) -> list[str]:
 
 
 def _has_pushed_tags(stream: Mapping[str, Any]) -> bool:
-    """Pushed tags stand in the status alone, which the server does not take."""
+    """Return whether the image stream has pushed tags.
+
+    Pushed tags appear only in the status, which the server ignores when it creates the object.
+    """
     imported = {tag.get("name") for tag in dicts_at(stream, "spec", "tags") if tag.get("from")}
     return any(tag.get("tag") not in imported for tag in dicts_at(stream, "status", "tags"))

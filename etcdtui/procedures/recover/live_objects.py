@@ -1,4 +1,4 @@
-"""Finds objects of any kind in the running cluster, by the API's own list of its kinds."""
+"""Finds objects of any kind in the running cluster, using API discovery."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def refer_to_namespace(name: str) -> Ref:
 
 
 class LiveObjects:
-    """Asks for each object when it is wanted. All methods raise the API's errors."""
+    """Fetches each object on demand. All methods raise the API's errors."""
 
     def __init__(self, api: KubernetesApi) -> None:
         self.api = api
@@ -40,7 +40,7 @@ class LiveObjects:
         self._kinds.clear()
 
     def find_collection(self, ref: Ref) -> str:
-        """Raises NotFound if its kind is not served."""
+        """Return the API path of the object's collection. Raises NotFound if its kind is not served."""
         if not self.serves(ref.version, ref.kind):
             raise NotFound(f"The API does not serve {ref.kind} in {ref.version}.")
         plural, namespaced = self._kinds[ref.version][ref.kind]
@@ -57,7 +57,7 @@ class LiveObjects:
             return None
 
     def list_namespaces(self) -> list[Body]:
-        """Empty for a user who may not list them."""
+        """Return all namespaces, or an empty list if the user is not allowed to list them."""
         try:
             return self.api.get_list(NAMESPACES)
         except Forbidden:
@@ -65,7 +65,7 @@ class LiveObjects:
 
 
 class ListedObjects(LiveObjects):
-    """For a plan: lists each kind of a namespace once, instead of asking for thousands of objects."""
+    """Lists each kind once per namespace, so that planning does not fetch thousands of objects one by one."""
 
     def __init__(self, api: KubernetesApi) -> None:
         super().__init__(api)

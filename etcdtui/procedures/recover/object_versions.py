@@ -1,4 +1,4 @@
-"""One object as a local backup has it, and as the cluster has it now. Every function blocks."""
+"""Reads one object from a local backup and from the running cluster. Every function blocks."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ from etcdtui.procedures.recover.live_objects import LiveObjects
 
 
 def read_stored(backup: Backup, key: str, look: ReadProgress) -> StoredObject | None:
-    """None if the backup lacks it. Raises NotAllowed, Damaged, Unreadable, Cancelled."""
+    """Return the object from the backup, or None if the backup does not have it.
+
+    Raises NotAllowed, Damaged, Unreadable or Cancelled.
+    """
     wanted = key_name(key)
     return next(
         (one for one in _read_backup(backup, lambda name: name == wanted, look) if one.key == key), None
@@ -24,7 +27,10 @@ def read_stored(backup: Backup, key: str, look: ReadProgress) -> StoredObject | 
 
 
 def find_example(backup: Backup, key: str, look: ReadProgress) -> dict[str, Any]:
-    """Any object of the same kind: a key does not say which API serves it. Raises EtcdTuiError."""
+    """Return any object of the same kind, because a key alone does not say which API serves it.
+
+    Raises EtcdTuiError.
+    """
     wanted = key_name(key)
     kind = (wanted.group, wanted.kind)
     for one in _read_backup(backup, lambda name: (name.group, name.kind) == kind, look):
@@ -34,10 +40,14 @@ def find_example(backup: Backup, key: str, look: ReadProgress) -> dict[str, Any]
 
 
 def read_live(api: KubernetesApi, key: str, example: dict[str, Any]) -> dict[str, Any] | None:
-    """None if the cluster lacks it. ``example`` is of the same kind. Raises as ``Api.get``."""
+    """Return the object from the cluster, or None if it does not exist.
+
+    ``example`` is an object of the same kind. Raises the same errors as ``Api.get``.
+    """
     name, live = key_name(key), LiveObjects(api)
     ref = refer_to(example)._replace(namespace=name.namespace, name=name.name)
-    live.find_collection(ref)  # that a kind is not served does not mean that the object is gone
+    # This raises if the kind is not served, which must not be mistaken for a deleted object.
+    live.find_collection(ref)
     return live.find(ref)
 
 

@@ -1,4 +1,4 @@
-"""Plan for putting a namespace, or single objects, back from a backup on this machine."""
+"""Plans the recovery of a namespace, or of single objects, from a local backup."""
 
 from __future__ import annotations
 
@@ -29,16 +29,17 @@ from etcdtui.refusals import Refusal
 from etcdtui.text import clean, grouped
 
 KIND = "recover"
-MOST = 20_000  # objects of one run
-MOST_TRIED = 200  # objects in the server's dry run, so that a plan takes seconds
+MOST = 20_000
+MOST_TRIED = 200  # keeps planning down to a few seconds
 
 
 @dataclass(frozen=True, slots=True)
 class RecoverRequest:
-    """Recover from ``backup``, a stamp: the objects with these ``keys``, else those of ``namespace``.
+    """A request to recover the objects with these ``keys``, or else the objects in ``namespace``.
 
-    Without a stamp: from the newest backup on this machine that has them. ``wanted`` narrows the namespace to
-    ``KIND[/NAME]``. ``typed``: the user has typed the target's name already.
+    ``backup`` is the backup's stamp. Without one, the newest local backup that has the objects is used.
+    ``object_filter`` narrows the namespace to ``KIND[/NAME]``. ``name_typed`` means that the user has already
+    typed the target's name.
     """
 
     backup: str
@@ -82,7 +83,7 @@ class RecoverRequest:
                 if refusal.code is not Refusal.DATA_MISSING or len(stamps) == 1:
                     raise
         raise NotAllowed(
-            f"None of the {len(stamps)} backups here has {clean(self.namespace) or 'these objects'}.",
+            f"None of the {len(stamps)} local backups has {clean(self.namespace) or 'these objects'}.",
             f"Check the name, or download an older one: {_name_download()}.",
             code=Refusal.DATA_MISSING,
         )
@@ -91,14 +92,16 @@ class RecoverRequest:
         if self.keys:
             return {key_name(key) for key in self.keys}.__contains__
         if not (self.namespace or self.wanted):
-            raise NotAllowed("Nothing is chosen.", "Name a namespace or an object.", code=Refusal.BAD_REQUEST)
+            raise NotAllowed(
+                "Nothing is selected.", "Name a namespace or an object.", code=Refusal.BAD_REQUEST
+            )
         return lambda key: (
             (key.namespace == self.namespace or (key.kind == "namespaces" and not self.namespace))
             and (not self.wanted or key.matches(self.wanted))
         )
 
     def _read(self, source: Source) -> list[StoredObject]:
-        """The chosen objects, and the namespaces that they need."""
+        """Read the selected objects, and the namespaces that they belong to."""
         select, homes = self._select(), {self.namespace, *(key_name(key).namespace for key in self.keys)}
         found = read_objects(
             Path(source.snapshot),
@@ -108,36 +111,36 @@ class RecoverRequest:
         objects = list(islice(found, MOST + 1))
         if len(objects) > MOST:
             raise NotAllowed(
-                f"More than {grouped(MOST)} objects are chosen.",
+                f"More than {grouped(MOST)} objects are selected.",
                 f"Recover one kind at a time: {name_command('recover BACKUP KIND -n NAMESPACE')}",
                 code=Refusal.OVER_LIMIT,
             )
         if not any(select(one.name) for one in objects):
-            place = f"in the namespace {clean(self.namespace)}" if self.namespace else "outside of namespaces"
+            place = f"in the namespace {clean(self.namespace)}" if self.namespace else "outside a namespace"
             what = "none of these objects" if self.keys else f"no {clean(self.wanted) or 'object'} {place}"
             raise NotAllowed(
                 f"The backup {source.stamp} has {what}.",
-                "Check the name, or take an older backup.",
+                "Check the name, or use an older backup.",
                 code=Refusal.DATA_MISSING,
             )
         for one in objects:
             if one.name.kind == "namespaces" and is_deleting(one.body):
                 raise NotAllowed(
                     f"The namespace {clean(one.name.name)} was being deleted when {source.stamp} was taken.",
-                    "Take an older backup.",
+                    "Use an older backup.",
                     code=Refusal.DATA_MISSING,
                 )
         return objects
 
 
 def find_source(view: ClusterView, stamp: str) -> Source:
-    """The verified files of a backup of this cluster. Raises NotAllowed."""
+    """Return the verified local files of a backup of this cluster. Raises NotAllowed."""
     backup = choose.backup_of(view, stamp)
     if foreign_to(view, backup):
         raise NotAllowed(
-            f"The backup {backup.stamp} is of another cluster: its volumes and accounts are not those of "
-            f"{view.name}.",
-            f"Take one of this cluster. {_offer_extract()}",
+            f"The backup {backup.stamp} is from another cluster, so its volumes and accounts do not "
+            f"belong to {view.name}.",
+            f"Use a backup of this cluster. {_offer_extract()}",
             code=Refusal.OTHER_CLUSTER,
         )
     if backup.copy_in(HERE) is None:
@@ -157,22 +160,27 @@ def find_source(view: ClusterView, stamp: str) -> Source:
         )
     snapshot, resources = (str(Path(chosen.directory).absolute() / file.name) for file in chosen.files)
     source = Source(backup.stamp, snapshot, resources, chosen.snapshot.sha256, view.openshift.cluster_id)
-    if not (same := check_file(source)).allowed:
+    same = check_file(source)
+    if not same.allowed:
         raise NotAllowed(same.reason, code=same.code)
     return source
 
 
 def decide(source: Source, objects: Sequence[StoredObject], api: KubernetesApi) -> RecoverDecision:
-    """Compare with the cluster, and let the server try. Raises NotAllowed, and the API's errors."""
+    """Compare the objects with the cluster, then try them in a server-side dry run.
+
+    Raises NotAllowed and the API's errors.
+    """
     live = ListedObjects(api)
     if not live.serves("v1", "Namespace"):
         raise NotAllowed(
-            "This API does not list its kinds, so nothing can be created in it.",
+            "This API does not support discovery, so no objects can be created through it.",
             _offer_extract(),
             code=Refusal.NO_API,
         )
     namespaces = tuple(sorted({one.name.namespace for one in objects} - {""}))
-    if not (usable := check_namespaces(live, namespaces)).allowed:
+    usable = check_namespaces(live, namespaces)
+    if not usable.allowed:
         raise NotAllowed(usable.reason, code=usable.code)
     decided = RecoverDecision(source, namespaces, decide_fates(objects, live))
     if decided.list_items(Fate.CREATE):
@@ -183,8 +191,8 @@ def decide(source: Source, objects: Sequence[StoredObject], api: KubernetesApi) 
         )
     counts = " ".join(f"{label} {kinds}." for label, kinds in text.summarise(decided))
     raise NothingToDo(
-        f"The cluster lacks nothing of this from {source.stamp}. {counts}",
-        "A live object is never overwritten. If something is missing, take an older backup: "
+        f"Nothing that you selected from {source.stamp} is missing in the cluster. {counts}",
+        "Existing objects are never overwritten. If something is missing, use an older backup: "
         f"{ReadKey.BACKUPS}",
     )
 
@@ -192,7 +200,10 @@ def decide(source: Source, objects: Sequence[StoredObject], api: KubernetesApi) 
 def _try_on_server(
     decided: RecoverDecision, objects: Sequence[StoredObject], live: LiveObjects
 ) -> RecoverDecision:
-    """The server can try only what needs no namespace and no definition that are still to be created."""
+    """Send the objects to the server as a dry run, and record its objections.
+
+    Only objects whose namespace and CRD already exist can be tried.
+    """
     places = {"", *(name for name in decided.namespaces if live.find(refer_to_namespace(name)))}
     bodies = {one.key: one.body for one in objects if one.body}
     tried: dict[str, Item] = {}

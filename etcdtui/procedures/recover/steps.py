@@ -1,4 +1,4 @@
-"""The steps of a recovery. Bodies live in memory only: a resumed run reads the backup again."""
+"""The steps of a recovery. Object bodies are kept only in memory, so a resumed run reads the backup again."""
 
 from __future__ import annotations
 
@@ -36,10 +36,10 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.refusals import Refusal
 from etcdtui.text import clean, counted, grouped
 
-ESTABLISHED = 30.0  # seconds until the API serves the kind of a new CRD
-PAUSE = 0.5  # seconds between two looks for it
-EACH = 0.05  # seconds for one object
-SHOWN = 5  # refusals at the end; the journal has all
+ESTABLISHED = 30.0  # seconds to wait for the API to serve a new CRD's kind
+PAUSE = 0.5  # seconds
+EACH = 0.05  # for the estimated duration of a step
+SHOWN = 5  # in the final report; the journal has all of them
 
 _TITLES = {
     Stage.NAMESPACES: "Create namespaces and definitions",
@@ -57,7 +57,7 @@ def make_steps(decided: RecoverDecision) -> tuple[Step, ...]:
     gate = Gate(
         GateKind.PHRASE if decided.phrase else GateKind.CONFIRM,
         decided.phrase,
-        f"Create {text.name_target(decided)} from the backup {source.stamp}? Workloads among them start.",
+        f"Create {text.name_target(decided)} from the backup {source.stamp}? Any workloads will start.",
         action="Recover",
     )
     stages = {stage: items for stage in Stage if (items := [one for one in created if one.stage is stage])}
@@ -65,14 +65,14 @@ def make_steps(decided: RecoverDecision) -> tuple[Step, ...]:
         Step(
             "confirm",
             "Confirm the recovery",
-            "Objects that exist stay as they are.",
+            "Existing objects are not changed.",
             gate=gate,
             skippable=False,
         ),
         Step(
             "read",
             "Read the backup",
-            "It must be the very file that the plan was made from.",
+            "It must be the same file that the plan was made from.",
             LocalWork(_read(source, created, bodies), transient=True),
             prechecks=(_same_cluster(source), _same_file(source)),
             skippable=False,
@@ -84,14 +84,19 @@ def make_steps(decided: RecoverDecision) -> tuple[Step, ...]:
                 f"{text.name_some([str(item) for item in items], 40)}.",
                 LocalWork(_create(items, bodies)),
                 prechecks=(_not_terminating(decided.namespaces),),
-                cancel="What is created stays.",
+                cancel="Objects that were already created remain.",
                 skippable=False,
                 estimate=1 + EACH * len(items),
                 changes=(Change(f"objects are created: {text.count_kinds(items)}"),),
             )
             for stage, items in stages.items()
         ),
-        Step("report", "Report the result", "What is back, and what is not.", prechecks=(_report(decided),)),
+        Step(
+            "report",
+            "Report the result",
+            "Lists what was recovered and what was not.",
+            prechecks=(_report(decided),),
+        ),
     )
 
 
@@ -102,7 +107,7 @@ def check_file(source: Source) -> CheckResult:
         trouble = f"{source.snapshot} has changed since it was verified."
     except LocalFault as error:
         trouble = error.message
-    way = "Put the file back, or plan again with another backup."
+    way = "Restore the original file, or make a new plan with another backup."
     return CheckResult(False, f"{trouble} {way}", code=Refusal.FILE_CHANGED)
 
 
@@ -111,8 +116,8 @@ def check_namespaces(live: LiveObjects, names: Iterable[str]) -> CheckResult:
         if is_deleting(live.find(refer_to_namespace(name))):
             return CheckResult(
                 False,
-                f"The namespace {clean(name)} is still being deleted, and takes no new objects. Try again "
-                f"when it is gone. What holds it: oc describe namespace {clean(name)}",
+                f"The namespace {clean(name)} is still being deleted and accepts no new objects. Try again "
+                f"when it is gone. To see what is blocking it, run: oc describe namespace {clean(name)}",
                 code=Refusal.NAMESPACE_TERMINATING,
             )
     return CheckResult(True, "No namespace is being deleted.")
@@ -128,9 +133,9 @@ def _same_cluster(world: StepContext, source: Source) -> CheckResult:
     now = world.view().openshift.cluster_id
     if now and source.cluster_id and now != source.cluster_id:
         return CheckResult(
-            False, f"The plan is for the cluster {source.cluster_id}; this is {now}. Plan again."
+            False, f"The plan is for the cluster {source.cluster_id}, but this is {now}. Make a new plan."
         )
-    return CheckResult(True, "It is the cluster of the plan.")
+    return CheckResult(True, "This is the cluster that the plan was made for.")
 
 
 @deferred
@@ -164,13 +169,13 @@ def _create(
 ) -> CheckResult:
     live = LiveObjects(patiently(report, world.objects))
     refused, renewed, existed = [], [], 0
-    # Definitions of this run need a moment.
+    # The API needs a moment before it serves the CRDs that this run created.
     end = time.monotonic() + (ESTABLISHED if world.fact(f"create {Stage.NAMESPACES}", "back") else 0)
     for number, item in enumerate(items, 1):
         ref = refer_to(bodies[item.key])
         while not patiently(report, partial(live.serves, ref.version, ref.kind)) and time.monotonic() < end:
             if report.cancelled.wait(PAUSE):
-                raise Cancelled("Stopped while waiting for a definition.")
+                raise Cancelled("Stopped while waiting for a CRD.")
             live.forget_kinds()
         outcome = patiently(
             report, partial(create_object, live, item, bodies[item.key], report.before_change)
@@ -182,9 +187,9 @@ def _create(
             refused.append(f"{item}: {outcome.refusal}")
         if outcome.renewed:
             renewed.append(f"{item} ({outcome.renewed})")
-        report.say(f"{number} of {len(items)}: {item} {'is refused' if outcome.refusal else 'is there'}")
+        report.say(f"{number} of {len(items)}: {item} {'was refused' if outcome.refusal else 'is present'}")
     back = len(items) - len(refused)
-    counts = {"created": back - existed, "there already": existed, "refused": len(refused)}
+    counts = {"created": back - existed, "already present": existed, "refused": len(refused)}
     sentence = ", ".join(f"{grouped(count)} {word}" for word, count in counts.items() if count)
     facts = {"back": back, "refused": refused, "renewed": renewed}
     return CheckResult(True, f"{sentence}.", (facts | {WARNING: f"{sentence}."}) if refused else facts)
@@ -197,17 +202,17 @@ def _report(world: StepContext, decided: RecoverDecision) -> CheckResult:
 
     refused, renewed = collect("refused"), collect("renewed")
     planned, lost = len(decided.list_items(Fate.CREATE)), len(decided.list_items(Fate.LOST))
-    again = "Remove the cause, then recover again: what exists is left alone."
+    again = "Fix the cause, then run the recovery again. Existing objects are left alone."
     if len(refused) == planned:
-        return CheckResult(False, f"Nothing came back. {refused[0]} {again}")
+        return CheckResult(False, f"Nothing was recovered. {refused[0]} {again}")
     lines = refused[:SHOWN]
     if refused:
         more = f"{name_command('journal ID')} lists all {len(refused)}. " if refused[SHOWN:] else ""
         lines.append(f"{more}{again}")
     if renewed:
-        lines.append(f"Got new addresses, for the old were not free: {text.name_some(renewed)}.")
+        lines.append(f"These have new addresses, as the old ones were in use: {text.name_some(renewed)}.")
     empty = sum(item.reason is Reason.VOLUME_GONE for item in decided.items)
-    counts = {"refused": len(refused), "cannot come back": lost, "without data": empty}
+    counts = {"refused": len(refused), "unrecoverable": lost, "without data": empty}
     left = ", ".join(f"{grouped(count)} {word}" for word, count in counts.items() if count)
     sentence = f"Recovered {grouped(planned - len(refused))} of {counted(planned + lost, 'object')}"
     facts = {LEFT: left, NEXT_STEPS: [*lines, *text.list_losses(decided)]}

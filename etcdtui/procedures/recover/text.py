@@ -1,4 +1,4 @@
-"""The plan of a recovery in words: as short for thousands of objects as for ten."""
+"""Describes a recovery plan, as briefly for thousands of objects as for ten."""
 
 from __future__ import annotations
 
@@ -10,25 +10,25 @@ from etcdtui.procedures.engine.procedure import Labelled
 from etcdtui.procedures.recover.decision import Fate, Item, Reason, RecoverDecision
 from etcdtui.text import clean, grouped
 
-NAMED = 3  # objects that a line names
-WIDTH = 52  # characters for the kinds in a line of the summary
+NAMED = 3
+WIDTH = 52  # characters, in one line of the summary
 
 _REMARKS: Mapping[Reason, str] = {
-    Reason.VOLUME_GONE: "created empty, the volume is gone",
-    Reason.OTHER_RANGE: "has another UID range now, so pods may not read their old files",
-    Reason.RANGE_SHARED: "gets its old UID range, which another namespace has now",
+    Reason.VOLUME_GONE: "created empty, because the volume is gone",
+    Reason.OTHER_RANGE: "now has a different UID range, so pods may be unable to read their old files",
+    Reason.RANGE_SHARED: "gets its old UID range, which another namespace now uses",
     Reason.UNREADABLE: "cannot be read",
     Reason.NOT_SERVED: "kind not served. Install its operator, or recover its CRD first",
-    Reason.UNAVAILABLE: "the API does not answer for this kind. Recover again when it does",
-    Reason.FORBIDDEN: "you lack a right",
-    Reason.DELETING: "still being deleted. Plan again afterwards",
-    Reason.OWNER_GONE: "made by an owner that does not return. Recover that",
-    Reason.VOLUME_TAKEN: "another claim has the volume",
-    Reason.VOLUME_DELETING: "the volume is being deleted. The policy Retain may still save it",
-    Reason.VOLUME_DELETED: "its policy deleted the disk with it",
+    Reason.UNAVAILABLE: "the API is not responding for this kind. Recover again when it does",
+    Reason.FORBIDDEN: "permission denied",
+    Reason.DELETING: "still being deleted. Make a new plan when it is gone",
+    Reason.OWNER_GONE: "created by an owner that is not being recovered. Recover the owner",
+    Reason.VOLUME_TAKEN: "the volume is bound to another claim",
+    Reason.VOLUME_DELETING: "the volume is being deleted. Setting its policy to Retain may still save it",
+    Reason.VOLUME_DELETED: "its reclaim policy deleted the disk too",
     Reason.NO_IMAGES: "created without pushed images. Build or push them again",
     Reason.NEWEST_VERSION: "may install a newer version of the operator",
-    Reason.UNLINKED: "made by the cluster without these settings. Add them again",
+    Reason.UNLINKED: "recreated by the cluster without these settings. Add them again",
     Reason.NEW_TOKEN: "created with a new token",
     Reason.SUSPENDED: "created suspended, in case the work has finished since",
     Reason.VOLUME_KEPT: "bound to the retained volume again",
@@ -49,8 +49,9 @@ def name_target(decided: RecoverDecision) -> str:
 
 
 def count_kinds(items: Sequence[Item]) -> str:
-    """For example ``124 (80 Secret, 30 ConfigMap, 14 more)``, or ``2 Job``."""
-    kinds, rest = Counter(item.kind for item in items).most_common(), len(items)
+    """Summarise the items by kind, for example ``124 (80 Secret, 30 ConfigMap, 14 more)`` or ``2 Job``."""
+    kinds = Counter(item.kind for item in items).most_common()
+    rest = len(items)
     if len(kinds) == 1:
         return f"{grouped(rest)} {clean(kinds[0][0], 40)}"
     text = ""
@@ -60,7 +61,8 @@ def count_kinds(items: Sequence[Item]) -> str:
         if text and len(text + part + more) > WIDTH:
             text += f" {grouped(rest)} more"
             break
-        text, rest = text + part, rest - count
+        text += part
+        rest -= count
     return f"{grouped(len(items))} ({text.strip(' ,')})"
 
 
@@ -72,10 +74,10 @@ def name_some(names: Sequence[str], most: int = NAMED) -> str:
 def summarise(decided: RecoverDecision) -> Labelled:
     labels = {
         Fate.CREATE: "Create",
-        Fate.EXISTS: "Exist already",
+        Fate.EXISTS: "Already exist",
         Fate.LEFT: "By controllers",
         Fate.ENDED: "Not run again",
-        Fate.LOST: "Cannot return",
+        Fate.LOST: "Unrecoverable",
     }
     return tuple(
         (label, count_kinds(items)) for fate, label in labels.items() if (items := decided.list_items(fate))
@@ -83,7 +85,7 @@ def summarise(decided: RecoverDecision) -> Labelled:
 
 
 def describe(decided: RecoverDecision, reasons: Sequence[Reason] = tuple(_REMARKS)) -> Iterator[str]:
-    """A line for each of these reasons that applies."""
+    """Yield one line for each of these reasons that applies to at least one object."""
     for reason in reasons:
         if items := [item for item in decided.items if item.reason is reason]:
             names = [f"{item} ({clean(item.detail, 160)})" if item.detail else str(item) for item in items]
@@ -92,7 +94,7 @@ def describe(decided: RecoverDecision, reasons: Sequence[Reason] = tuple(_REMARK
 
 
 def list_losses(decided: RecoverDecision) -> list[str]:
-    """What a person has to see to afterwards."""
+    """List what the user has to take care of after the recovery."""
     lines = list(describe(decided, [reason for reason in _REMARKS if reason not in _FOR_INFORMATION]))
     created = decided.list_items(Fate.CREATE)
     if cut := [f"{item} ({clean(', '.join(item.unknown), 80)})" for item in created if item.unknown]:
@@ -113,14 +115,14 @@ def explain(decided: RecoverDecision) -> tuple[str, ...]:
 def _describe_dry_run(decided: RecoverDecision) -> str:
     refused = sum(bool(item.objection) for item in decided.items)
     rest = len(decided.list_items(Fate.CREATE)) - decided.tried
-    untried = f"; {grouped(rest)} cannot be tried beforehand" if rest else ""
-    return f"Server's dry run: {decided.tried - refused} accepted, {refused} refused{untried}."
+    untried = f"; {grouped(rest)} cannot be tested in advance" if rest else ""
+    return f"Server dry run: {decided.tried - refused} accepted, {refused} refused{untried}."
 
 
 def warn(decided: RecoverDecision) -> str:
-    """The gravest of what will not be as it was."""
+    """Return a warning about the most serious way in which the result will differ from the backup."""
     if line := next(describe(decided, _WARNINGS), ""):
         return line
     if refused := [item for item in decided.items if item.objection]:
-        return f"The server's dry run refused {name_some([str(item) for item in refused])}."
+        return f"The server dry run refused {name_some([str(item) for item in refused])}."
     return next(describe(decided, [reason for reason in _REMARKS if reason.fate is Fate.LOST]), "")

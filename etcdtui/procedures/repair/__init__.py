@@ -1,1 +1,1 @@
-"""Repairs of members in place: each ends with a check that the member votes and follows the leader."""
+"""In-place repairs of members. Each ends by checking that the member votes and follows the leader."""

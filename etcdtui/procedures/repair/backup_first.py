@@ -1,4 +1,4 @@
-"""Optional backup before a repair that rewrites data, if one is possible and none is fresh."""
+"""An optional backup before a repair that rewrites data, if one can be taken and there is no recent one."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ PHASE = "Take a backup first"
 
 
 def backup_first(procedure_id: str, cluster: str, decided: BackupDecision | None) -> tuple[Step, ...]:
-    """The steps of this backup; none without one."""
+    """Return the steps of this backup, or no steps if there is no backup decision."""
     if not decided:
         return ()
     prompt = "Take a backup first? The repair rewrites every member's database."

@@ -1,4 +1,4 @@
-"""Renewal of a member's certificates by the etcd operator: deletes their secrets and watches the rollout."""
+"""Has the etcd operator renew a member's certificates: deletes their secrets and waits for the rollout."""
 
 from __future__ import annotations
 
@@ -40,13 +40,13 @@ _KINDS = {Port.CLIENT: ("serving", "serving-metrics"), Port.PEER: ("peer",)}
 
 
 def decide(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> RepairDecision:
-    """The secrets of the presented certificates, and facts for their rollout. Raises NotAllowed."""
+    """Add the secrets to delete, and what their rollout needs, to the decision. Raises NotAllowed."""
     try:
         api = world.objects()
         etcd = api.get(ETCD)
     except (ConfigError, NotFound) as exc:
         raise NotAllowed(
-            f"{decided.what}. No etcd operator of OpenShift is there that could make a new one.",
+            f"{decided.what}. This cluster has no OpenShift etcd operator that could issue a new one.",
             NEW_CERTIFICATE,
             code=Refusal.NO_REPAIR,
         ) from exc
@@ -57,7 +57,7 @@ def decide(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> Repai
     secrets = {name: uid for name in names if (uid := uid_of(api, operators.secret_path(name)))}
     if not secrets:
         raise NotAllowed(
-            f"The secrets of {decided.name}'s certificates are gone, and new ones are not there yet.",
+            f"The certificate secrets of {decided.name} are gone and have not been recreated yet.",
             f"Wait a minute for the etcd operator, then read its log: {LOG_COMMAND}",
             code=Refusal.NOTHING_TO_DO,
         )
@@ -76,7 +76,7 @@ def decide(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> Repai
 
 
 def _issues_now(world: ClusterAccess) -> CheckResult:
-    """The operator would replace a deleted secret now."""
+    """Check that the etcd operator would replace a deleted secret right now."""
     api = world.objects()
     release = recognise(parse_version(api.get(VERSION))[0])
     rollout = operators.parse_rollout(api.get(ETCD))
@@ -84,20 +84,20 @@ def _issues_now(world: ClusterAccess) -> CheckResult:
         return CheckResult(True, "The etcd operator can issue certificates.")
     return CheckResult(
         False,
-        f"The etcd operator issues no certificate before its rollout has ended. {rollout.sentence} Try again "
-        "then. If it is stuck, see “A stuck rollout” in: etcdtui help diagnosis",
+        f"The etcd operator will not issue certificates until its rollout has finished. {rollout.sentence} "
+        "Try again afterwards. If it is stuck, see “A stuck rollout” in: etcdtui help diagnosis",
         code=Refusal.ROLLOUT_RUNNING,
     )
 
 
 def _shown(probe: Probe, decided: RepairDecision) -> list[str]:
-    """Secrets of the presented certificates that failed verification."""
+    """List the secrets of the presented certificates that failed verification."""
     ports = {tried.port for tried in probe.tries if tried.certificate is not None and tried.verified}
     return [f"etcd-{kind}-{decided.name}" for port in _KINDS if port in ports for kind in _KINDS[port]]
 
 
 def _expiring(world: ClusterAccess, decided: RepairDecision) -> list[str]:
-    """Secrets of the certificates that expire soon."""
+    """List the secrets of the certificates that expire soon."""
     view = world.view()
     row = judge(view).member(decided.member)
     facts = row.host.facts.value if row is not None and row.host is not None else None
@@ -105,19 +105,20 @@ def _expiring(world: ClusterAccess, decided: RepairDecision) -> list[str]:
 
 
 def steps(decided: RepairDecision) -> tuple[Step, ...]:
-    """The guard stays off until every member has its new revision, because
-    the operator counts one as unhealthy."""
+    """Return the steps that renew the certificates.
+
+    The quorum guard stays off until every member has its new revision, because the operator considers one
+    member unhealthy.
+    """
     prompt = "Turn off the quorum guard until the new certificates are rolled out?"
-    return (
-        *(
-            (replace(guard_off(*_before(decided), prompt=prompt), needs_screen=True),)
-            if decided.guard
-            else ()
-        ),
-        _delete(decided, decided.secrets),
-        _watch(decided, decided.latest),
-        *((guard_on(decided.overrides),) if decided.guard else ()),
-    )
+    renewal_steps = []
+    if decided.guard:
+        renewal_steps.append(replace(guard_off(*_before(decided), prompt=prompt), needs_screen=True))
+    renewal_steps.append(_delete(decided, decided.secrets))
+    renewal_steps.append(_watch(decided, decided.latest))
+    if decided.guard:
+        renewal_steps.append(guard_on(decided.overrides))
+    return tuple(renewal_steps)
 
 
 def _before(decided: RepairDecision) -> tuple[Check, ...]:
@@ -128,42 +129,45 @@ def _delete(decided: RepairDecision, secrets: Mapping[str, str]) -> Step:
     return Step(
         key="secrets",
         title=f"Delete {counted(len(secrets), 'secret')} of {decided.name}",
-        why="The etcd operator makes a new certificate wherever the secret of one is missing.",
+        why="The etcd operator issues a new certificate for every secret that is missing.",
         action=LocalWork(delete_secrets(secrets), argv=("oc", "delete", "secret", "-n", NAMESPACE, *secrets)),
         gate=Gate(
             GateKind.CONFIRM,
-            prompt=f"Delete {listed(list(secrets))}? Every member is restarted, one after another.",
+            prompt=f"Delete {listed(list(secrets))}? Every member will be restarted, one at a time.",
             action="Delete",
         ),
         needs_screen=True,
         prechecks=tuple(_unless_begun(secrets, check) for check in _before(decided)),
         already_done=secrets_gone(secrets),
-        cancel="Stops. The operator makes new ones for those that are deleted.",
-        changes=(Change(f"secrets of {decided.name} were deleted; the etcd operator makes new ones"),),
+        cancel="The run stops. The operator recreates the secrets that were already deleted.",
+        changes=(Change(f"secrets of {decided.name} were deleted; the etcd operator recreates them"),),
         skippable=False,
     )
 
 
 @deferred
 def _unless_begun(world: StepContext, secrets: Mapping[str, str], before: Check) -> CheckResult:
-    """Skip a check once a secret is deleted: the rollout has begun, and may have ended the cause."""
+    """Run ``check`` unless a secret has already been deleted.
+
+    By then the rollout has started, and may have removed the cause that the check looks for.
+    """
     gone = len(secrets) - len(secrets_left(world, secrets))
     if gone:
-        return CheckResult(True, f"{counted(gone, 'old secret')} of {len(secrets)} gone already.")
+        return CheckResult(True, f"Already deleted {gone} of {counted(len(secrets), 'old secret')}.")
     return before(world)
 
 
 def _watch(decided: RepairDecision, before: int) -> Step:
     def check_rolled_out(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
         if operators.parse_rollout(resource).latest <= before:
-            return CheckResult(False, "The operator has yet to make a new revision.")
+            return CheckResult(False, "The operator has not created a new revision yet.")
         return check_etcd_settled(context, resource, decided.secrets)
 
     return Step(
         key="rollout",
         title="Watch the rollout on every node",
         why="The operator puts the new certificates into a new revision, and restarts etcd with it on one "
-        "node after another.",
+        "node at a time.",
         verify=OperatorWait(check_rolled_out, steady=True).as_goal(),
         estimate=USUAL_ROLLOUT_SECONDS,
         skippable=False,

@@ -1,4 +1,4 @@
-"""Correction of a host's clock by its own chrony."""
+"""Corrects a host's clock using chrony on that host."""
 
 from __future__ import annotations
 
@@ -25,28 +25,33 @@ from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.states import GateKind
 from etcdtui.refusals import Refusal
 
-RIGHT = 60.0  # seconds until the clock must be correct
+RIGHT = 60.0  # seconds
 
 
 def decide(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> RepairDecision:
-    """Step the clock if chrony has a time server; start chrony if it should run. Raises NotAllowed."""
-    host, source = decided.host, probe.own.time_source if probe.own else None
+    """Decide to step the clock if chrony has a time server, or to start chrony if it should be running.
+
+    Raises NotAllowed.
+    """
+    host = decided.host
+    source = probe.own.time_source if probe.own else None
     if source is not None and source.without_chrony:
         why = "PTP sets the clock" if source.instead == "PTP" else "chronyd is disabled"
         raise NotAllowed(
-            f"{decided.what}. On {host} {why}: chrony would work against that set-up.",
+            f"{decided.what}. On {host}, {why}, and chrony would conflict with that setup.",
             "Check PTP: oc get pods -n openshift-ptp. Without PTP: sudo systemctl enable --now chronyd",
             code=Refusal.NO_TIME_SERVER,
         )
     done = world.runner(host).run(chrony.tracking(decided.layout), timeout=checks.ASK)
-    if not done.ok and source is not None:  # else it is not known whether chronyd is disabled
-        said = f"chrony does not answer: {last_words(done.out()) or done.reason}"
+    # Without a time source, it is unknown whether chronyd was disabled on purpose.
+    if not done.ok and source is not None:
+        said = f"chrony is not responding: {last_words(done.out()) or done.reason}"
         return replace(decided, argv=chrony.restart(decided.layout), chrony=said, stopped=True)
     tracking = source or chrony.parse_tracking(done.out())
     if tracking.lost or not tracking.server:
         raise NotAllowed(
-            f"{decided.what}. {host} has no time server to set it by: {chrony.in_words(tracking)}.",
-            "See which it asks: chronyc sources -v. Repair the way to one of them, then plan this again.",
+            f"{decided.what}. {host} has no time server to synchronize with: {chrony.in_words(tracking)}.",
+            "Restore access to one of its time servers, then try again. To list them: chronyc sources -v",
             code=Refusal.NO_TIME_SERVER,
         )
     return replace(decided, argv=chrony.step_clock(decided.layout), chrony=chrony.in_words(tracking))
@@ -57,15 +62,15 @@ def steps(decided: RepairDecision) -> tuple[Step, ...]:
     if decided.stopped:
         title, prompt, action = f"Start chrony on {host}", f"Start chrony on {host}?", "Start it"
         why = (
-            "Without it the clock drifts, mostly a second within a day or two. A clock that is far off jumps "
-            "when chrony starts; etcd keeps running."
+            "Without chrony, the clock drifts, typically by a second in a day or two. A clock that is far "
+            "off jumps when chrony starts. etcd keeps running."
         )
     else:
         title, action = f"Set the clock of {host}", "Set the clock"
-        prompt = f"Set the clock of {host} by its time server?"
+        prompt = f"Set the clock of {host} from its time server?"
         why = (
-            "By itself chrony corrects a running clock by tiny steps, which takes hours for seconds. Log "
-            "lines and tokens of that host jump with its clock; etcd keeps running."
+            "On its own, chrony adjusts the clock so gradually that a few seconds take hours. Times in that "
+            "host's logs and tokens jump with the clock. etcd keeps running."
         )
     return (
         Step(
@@ -84,7 +89,7 @@ def steps(decided: RepairDecision) -> tuple[Step, ...]:
             prechecks=(checks.undisturbed(decided), checks.still(decided)),
             already_done=_right(decided),
             verify=Goal(_right(decided), RIGHT),
-            cancel="Stops. The clock is as it was.",
+            cancel="The run stops. The clock is unchanged.",
             changes=(Change("its clock was set", host=host),),
             skippable=False,
         ),
@@ -93,11 +98,11 @@ def steps(decided: RepairDecision) -> tuple[Step, ...]:
 
 @deferred
 def _right(world: StepContext, decided: RepairDecision) -> CheckResult:
-    """The clock agrees with those of the other hosts."""
+    """Check that the clock agrees with those of the other hosts."""
     probe = world.examine(decided.member, lambda seen: None)
     if probe.own is None or probe.own.clock_offset is None:
         return CheckResult(False, f"The clock of {decided.host} could not be read.")
     trouble = clock_trouble(world.view(), decided.member, probe)
     if trouble:
         return CheckResult(False, f"{trouble}.")
-    return CheckResult(True, f"The clock of {decided.host} is right.")
+    return CheckResult(True, f"The clock of {decided.host} is correct.")

@@ -1,4 +1,4 @@
-"""Plan of a defragmentation, which returns free pages of the members' databases to their disks."""
+"""Plans a defragmentation, which returns the free pages in the members' databases to the file system."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class DefragmentDecision:
 
 @dataclass(frozen=True, slots=True)
 class DefragmentRequest:
-    """Defragment the members that would gain enough, one after another."""
+    """A request to defragment the members that would free enough space, one at a time."""
 
     kind: ClassVar[str] = KIND
 
@@ -54,12 +54,12 @@ class DefragmentRequest:
 
 
 def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str) -> Procedure:
-    """Defragment every member that would gain enough, the leader last. Queries
-    the API, which may take some seconds.
+    """Plan to defragment every member that would free enough space, the leader last.
 
-    Raises NotAllowed if none would, or if it could cost data or the quorum.
+    Queries the API, which may take a few seconds. Raises NotAllowed if no member would benefit, or if
+    defragmenting could lose data or quorum.
     """
-    refuse_everywhere(view, "nothing is defragmented")
+    refuse_everywhere(view, "defragmenting is not allowed")
     health = judge(view)
     databases = {row: database for row in in_turn(health) if (database := database_of(row)) is not None}
     if not databases:
@@ -69,21 +69,22 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str) -> Proce
                     f"No member can be defragmented: {problem.message}", problem.hint, code=Refusal.NO_HOST
                 )
         raise NotAllowed(
-            "No member tells the size of its database now.",
+            "No member is reporting its database size.",
             advise_access(view) or "See its findings.",
             code=Refusal.STALE_DATA,
         )
     if full := next(filter(is_only_full, databases), None):
         raise NotAllowed(
-            f"A defragmentation alone does not end the alarm {NOSPACE}.",
-            advise_repair("end the alarm", False, full.member.label),
+            f"Defragmenting alone does not clear the {NOSPACE} alarm.",
+            advise_repair("clear the alarm", False, full.member.label),
             code=Refusal.ALARM,
         )
     sizes = ", ".join(f"{row.member.label} {database.sentence}" for row, database in databases.items())
     worth = [row for row, database in databases.items() if database.worthwhile]
     if not worth:
         raise NothingToDo(
-            f"No member would gain enough by it: {sizes}.", f"At least {size(LEAST_GAIN)} must be free."
+            f"No member would free enough space: {sizes}.",
+            f"At least {size(LEAST_GAIN)} must be reclaimable.",
         )
     verdict = may_defragment(view, worth[0].member.id, leads=True)
     if not verdict.allowed:
@@ -100,17 +101,15 @@ def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str) -> Proce
         raise NotAllowed(
             f"No member can be defragmented: {exc.message}", exc.hint, code=Refusal.NO_HOST
         ) from exc
-    alone = (
-        ("There is one member alone: the API does not answer until it is done.",)
-        if len(databases) == 1
-        else ()
-    )
+    alone: tuple[str, ...] = ()
+    if len(databases) == 1:
+        alone = ("There is only one member, so the API will not respond until it is done.",)
     reasons = (f"Databases: {sizes}.", *alone, *_by_itself(view, world))
     return build(procedure_id, view.name, DefragmentDecision(turns, accept), reasons)
 
 
 def _by_itself(view: ClusterView, world: ClusterAccess) -> tuple[str, ...]:
-    """A note on the automatic defragmentation by the etcd operator, if it does that."""
+    """Return a note on the etcd operator's automatic defragmentation, if the operator has that feature."""
     facts = view.api.value
     if facts is None or not facts.defragments:
         return ()
@@ -118,16 +117,16 @@ def _by_itself(view: ClusterView, world: ClusterAccess) -> tuple[str, ...]:
         world.objects().get(NO_DEFRAGMENTATION)
     except NotFound:
         return (
-            "The etcd operator defragments by itself once about half of a database is free. Waiting costs "
-            "nothing but disk space.",
+            "The etcd operator defragments automatically once about half of a database is free. Waiting "
+            "costs only disk space.",
         )
     except EtcdTuiError:
         return ()
-    return ("The ConfigMap etcd-disable-defrag keeps the etcd operator from defragmenting by itself.",)
+    return ("The ConfigMap etcd-disable-defrag turns off the etcd operator's automatic defragmentation.",)
 
 
 def gains(turns: tuple[Turn, ...]) -> Labelled:
-    """Each member with its expected gain."""
+    """Return a row for each member, with the space that it is expected to free."""
     return tuple((turn.name, f"{size(turn.database.gain)} of {size(turn.file)}") for turn in turns)
 
 
@@ -144,8 +143,8 @@ def build(
     quiet = undisturbed(decided.accept)
     first = Step(
         key="check",
-        title="Check that members may be defragmented",
-        why="One member at a time does not respond for a moment: all others must be healthy.",
+        title="Check that members can be defragmented",
+        why="Each member in turn stops responding for a moment, so all others must be healthy.",
         prechecks=(
             defragment.may_begin([turn.member for turn in turns], out_of_space=False, leads=True),
             quiet,

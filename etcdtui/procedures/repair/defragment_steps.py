@@ -1,4 +1,4 @@
-"""Defragments members one after another: the next starts once the previous one votes and follows again."""
+"""Defragments members one at a time. The next starts once the previous one votes and follows again."""
 
 from __future__ import annotations
 
@@ -30,16 +30,16 @@ from etcdtui.procedures.member.leadership import Move
 from etcdtui.procedures.states import StepState
 from etcdtui.text import clean, listed, size
 
-LONGEST = 1800  # seconds of etcdctl's time limit; the member itself continues
+LONGEST = 1800  # seconds; the member carries on after etcdctl gives up
 RETURN = 120.0  # seconds for a member to respond and follow again
 
 
 @dataclass(frozen=True, slots=True)
 class Turn:
-    """The defragmentation of one member: the command, its host, and a
-    transfer of leadership if it leads then.
+    """One member to defragment, with the command and the host that runs it.
 
-    ``file`` and ``used`` are the sizes of its database in bytes at planning time; ``led``: it was the leader.
+    ``file`` and ``used`` are the sizes of its database in bytes at planning time, and ``led`` is whether it
+    was the leader then. ``hand_over`` transfers leadership if it leads when its turn comes.
     """
 
     member: int
@@ -62,9 +62,13 @@ class Turn:
 
 
 def turns_of(view: ClusterView, world: ClusterAccess, members: Sequence[int]) -> tuple[Turn, ...]:
-    """One turn for each of these members, in order. Raises Unreachable if no host can run etcdctl."""
+    """Return a target for each of these members, in the order in which to defragment them.
+
+    Raises Unreachable if no host can run etcdctl.
+    """
     health = judge(view)
-    rows, (host, access) = in_turn(health), world.etcdctl()
+    rows = in_turn(health)
+    host, access = world.etcdctl()
     layout = world.layout_of(host)
     made = []
     for row in rows:
@@ -90,34 +94,34 @@ def turns_of(view: ClusterView, world: ClusterAccess, members: Sequence[int]) ->
 
 
 def steps(turns: Sequence[Turn], *also: Check, out_of_space: bool = False) -> tuple[Step, ...]:
-    """Two steps for each member: transfer leadership if it leads then, and defragment it. ``also`` are
-    further checks before each."""
-    return tuple(
-        replace(step, prechecks=(*step.prechecks, *also))
-        for turn in turns
-        for step in (
-            *((_lead(turn, turn.hand_over, out_of_space),) if turn.hand_over else ()),
-            adapt_to_pod(_defragment(turn, out_of_space)),
-        )
-    )
+    """Return two steps for each member: move leadership away if it leads by then, and defragment it.
+
+    ``extra_checks`` are added to the prechecks of every step.
+    """
+    member_steps = []
+    for turn in turns:
+        if turn.hand_over:
+            member_steps.append(_lead(turn, turn.hand_over, out_of_space))
+        member_steps.append(adapt_to_pod(_defragment(turn, out_of_space)))
+    return tuple(replace(step, prechecks=(*step.prechecks, *also)) for step in member_steps)
 
 
 def adapt_to_pod(job: Step) -> Step:
-    """``job`` as a plain command if it runs in etcd's pod, which has no jobs.
+    """Turn the step's job into a plain command if it runs in the etcd pod, where jobs are not available.
 
-    etcd finishes a compaction or defragmentation without its client, and a second one does no harm.
+    etcd finishes a compaction or defragmentation even without its client, and repeating one is harmless.
     """
     if not isinstance(job.action, HostJob) or not is_exec(job.argv):
         return job
     command = HostCommand(job.argv, LONGEST + 30.0, repeatable=True, explain=job.action.explain)
-    return replace(job, action=command, cancel="Stops when etcdctl has ended.")
+    return replace(job, action=command, cancel="The run stops when etcdctl has finished.")
 
 
 def tell_progress(turns: Sequence[Turn], history: RunHistory) -> str:
-    """How far a run has come that ends early, as a sentence."""
+    """Describe how far a run got before it ended early."""
     done = [turn.name for turn in turns if history.of(turn.key).state is StepState.DONE]
     if not done:
-        return "No member is known to be defragmented."
+        return "No member is known to have been defragmented."
     return f"Defragmented: {listed(done)} ({len(done)} of {len(turns)})."
 
 
@@ -125,14 +129,14 @@ def _lead(turn: Turn, move: Move, out_of_space: bool) -> Step:
     return Step(
         key=f"lead {turn.member:x}",
         title=f"Let {move.name} lead{'' if turn.led else ' if needed'}",
-        why=f"Only if {turn.name} leads then: every write would wait while a leader is defragmented. Handed "
-        "over, the leadership moves within milliseconds.",
+        why=f"Runs only if {turn.name} is the leader by then, because all writes wait while a leader is "
+        "defragmented. Moving leadership takes milliseconds.",
         action=HostCommand(move.argv, explain=leadership.explain(move)),
         host=move.host,
         prechecks=(may_begin((turn.member,), out_of_space=out_of_space, leads=True),),
         already_done=leadership.another_leads(turn.member, turn.name),
         verify=Goal(leadership.another_leads(turn.member, turn.name)),
-        cancel=f"Stops. Until its command has run {turn.name} leads.",
+        cancel=f"The run stops. {turn.name} stays leader unless the command has already run.",
         skippable=False,
         phase=f"Defragment {turn.name}",
         changes=(Change(f"{move.name} was made the leader"),),
@@ -143,8 +147,8 @@ def _defragment(turn: Turn, out_of_space: bool) -> Step:
     return Step(
         key=turn.key,
         title=f"Defragment {turn.name}",
-        why=f"{turn.name} rewrites its database without the free pages ({turn.database.sentence}) and "
-        "does not respond meanwhile: seconds for each gigabyte. The others serve the cluster.",
+        why=f"{turn.name} rewrites its database without the free pages ({turn.database.sentence}). It does "
+        "not respond for several seconds per gigabyte, while the others serve the cluster.",
         action=HostJob(turn.argv, directory=turn.directory, explain=_explain(turn)),
         host=turn.host,
         prechecks=(may_begin((turn.member,), out_of_space=out_of_space),),
@@ -152,8 +156,9 @@ def _defragment(turn: Turn, out_of_space: bool) -> Step:
         # not prove that nothing is left to do.
         already_done=None if out_of_space else _defragmented(turn, out_of_space),
         verify=Goal(_defragmented(turn, out_of_space), RETURN),
-        cancel=f"etcdctl is ended; {turn.name} finishes its defragmentation all the same.",
-        skippable=False,  # the member may still be at it, and a second one would cost the quorum
+        cancel=f"etcdctl is stopped, but {turn.name} still finishes its defragmentation.",
+        # The member may still be defragmenting, and starting on a second one would lose quorum.
+        skippable=False,
         phase=f"Defragment {turn.name}",
         estimate=10.0 + 10.0 * turn.used / (1 << 30),
         changes=(Change(f"{turn.name} was defragmented"),),
@@ -164,8 +169,10 @@ def _defragment(turn: Turn, out_of_space: bool) -> Step:
 def may_begin(
     world: StepContext, members: Sequence[int], *, out_of_space: bool, leads: bool = False
 ) -> CheckResult:
-    """Every other member can do without these, one at a time. ``leads``: the member may lead,
-    because leadership is transferred next."""
+    """Check that the cluster can do without each of these members, one at a time.
+
+    With ``leads``, the member is allowed to be the leader, because leadership is transferred next.
+    """
     view = world.view()
     verdict = CheckResult(True, "")
     for member in members:
@@ -177,20 +184,20 @@ def may_begin(
 
 @deferred
 def _defragmented(world: StepContext, turn: Turn, out_of_space: bool) -> CheckResult:
-    """The database has few free pages, and the member votes and follows the leader."""
+    """Check that the database has few free pages, and that the member votes and follows the leader."""
     row = judge(world.view()).member(turn.member)
     database = database_of(row) if row is not None else None
     if row is None or database is None:
-        return CheckResult(False, f"{turn.name} does not tell the size of its database.")
+        return CheckResult(False, f"{turn.name} is not reporting its database size.")
     if not follows(row, out_of_space=out_of_space):
-        return CheckResult(False, f"{turn.name} {in_words(row.state)}; it has yet to follow the leader.")
+        return CheckResult(False, f"{turn.name} {in_words(row.state)} and is not following the leader yet.")
     if database.worthwhile:
         return CheckResult(False, f"The database of {turn.name} has {database.sentence}.")
-    return CheckResult(True, f"{turn.name} has {size(database.file)}, and follows the leader.")
+    return CheckResult(True, f"{turn.name} is now {size(database.file)} and follows the leader.")
 
 
 def follows(row: MemberHealth, *, out_of_space: bool) -> bool:
-    """Whether the member votes and is close behind the leader."""
+    """Return whether the member votes and is close behind the leader."""
     healthy = row.votes if out_of_space else row.well
     return row.current and healthy and row.lag is not None and row.lag <= LAGGING
 
@@ -201,24 +208,24 @@ def _explain(turn: Turn) -> Callable[[int, str], str]:
         if problem is None:
             return ""
         return (
-            f"Whether {turn.name} was defragmented is not known: etcdctl on {turn.host} ended with exit code "
-            f"{status}: {problem.message}. It said last: “{clean(causes.last_words(output))}”. It may "
-            "still be at it; trying again looks first."
+            f"It is unknown whether {turn.name} was defragmented. etcdctl on {turn.host} exited with code "
+            f"{status}: {problem.message}. Last output: “{clean(causes.last_words(output))}”. The member "
+            "may still be defragmenting; a retry checks that first."
         )
 
     return words
 
 
 def summary_step(turns: Sequence[Turn]) -> Step:
-    """Final check of all members, with the space gained."""
+    """Return the step that checks all members at the end and reports the space freed."""
 
     def all_vote(world: StepContext) -> CheckResult:
         health = judge(world.view())
         away = [row.member.label for row in health.members if not follows(row, out_of_space=False)]
         if away or not health.members:
-            return CheckResult(
-                False, f"{listed(away) or 'No member'} does not vote and follow the leader yet."
-            )
+            if not away:
+                return CheckResult(False, "No member is voting and following the leader yet.")
+            return CheckResult(False, f"Waiting for {listed(away)} to vote and follow the leader.")
         now = {row.member.id: database.file for row in health.members if (database := database_of(row))}
         freed = [
             f"{turn.name} {size(turn.file)} → {size(now[turn.member])}"
@@ -230,6 +237,6 @@ def summary_step(turns: Sequence[Turn]) -> Step:
     return Step(
         key="votes",
         title="Check that all members vote",
-        why="A defragmentation is over when every member votes and is close behind the leader.",
+        why="The defragmentation is complete when every member votes and has caught up with the leader.",
         verify=Goal(all_vote, RETURN),
     )

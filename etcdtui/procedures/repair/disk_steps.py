@@ -1,4 +1,4 @@
-"""Frees a full disk: deletes superseded data of ours, and lists other large folders for the user."""
+"""Frees a full disk: deletes etcdtui's superseded data, and lists other large directories."""
 
 from __future__ import annotations
 
@@ -33,13 +33,16 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.refusals import Refusal
 from etcdtui.text import clean, counted, size
 
-ASK = 40.0  # seconds for measuring disk usage
-SHOWN = 5  # of the largest folders
-REMIND = 600.0  # seconds between reminders of a waiting step
+ASK = 40.0  # seconds
+SHOWN = 5
+REMIND = 600.0  # seconds between reminders while a step waits
 
 
 def decide(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> RepairDecision:
-    """What can be deleted, and other large folders. Raises Unreachable and its subclasses."""
+    """Add what can be deleted, and the other large directories, to the decision.
+
+    Raises Unreachable and its subclasses.
+    """
     lines = look(world, decided.host, usage_script(decided.layout), timeout=ASK)
     usage = parse_usage(lines) if lines is not None else DiskUsage()
     ours = superseded(world.view(), decided.host, usage.old)
@@ -53,8 +56,11 @@ def _within(one: Usage, folder: Usage) -> bool:
 
 
 def superseded(view: ClusterView, host: str, old: Sequence[Usage]) -> tuple[Usage, ...]:
-    """Data of replaced members, if the cluster has a quorum without them; backups with a verified
-    copy off the cluster. Largest first."""
+    """Return the data on the host that is safe to delete, largest first.
+
+    That is the data of replaced members, if the cluster has quorum without them, and backups that have a
+    verified copy off the cluster.
+    """
     found = list(old) if judge(view).quorum.present else []
     for backup in view.known_backups:
         if backup.off_cluster:
@@ -64,7 +70,9 @@ def superseded(view: ClusterView, host: str, old: Sequence[Usage]) -> tuple[Usag
 
 
 def steps(decided: RepairDecision) -> tuple[Step, ...]:
-    return (*((_remove(decided, decided.ours),) if decided.ours else ()), _room(decided, decided.largest))
+    if decided.ours:
+        return _remove(decided, decided.ours), _room(decided, decided.largest)
+    return (_room(decided, decided.largest),)
 
 
 def _labelled_usages(usages: Sequence[Usage]) -> Labelled:
@@ -78,8 +86,8 @@ def _remove(decided: RepairDecision, ours: Sequence[Usage]) -> Step:
     return Step(
         key="remove",
         title=f"Delete {total} of superseded data",
-        why="Data of members that were replaced since, and backups with a verified copy off the cluster. "
-        "This cannot be undone.",
+        why="Deletes the data of members that have since been replaced, and backups that have a verified "
+        "copy off the cluster. This cannot be undone.",
         action=HostCommand(decided.argv),
         host=decided.host,
         gate=Gate(
@@ -92,14 +100,14 @@ def _remove(decided: RepairDecision, ours: Sequence[Usage]) -> Step:
         needs_screen=True,
         prechecks=(checks.still(decided), _still_superseded(decided, ours)),
         already_done=_has_room(decided),
-        cancel="Stops. What is deleted stays so, the rest stays.",
-        changes=(Change("superseded data were deleted", host=decided.host),),
+        cancel="The run stops. Files that were already deleted are gone; the rest are kept.",
+        changes=(Change("superseded data was deleted", host=decided.host),),
     )
 
 
 @precheck(Refusal.STATE_CHANGED)
 def _still_superseded(world: StepContext, decided: RepairDecision, ours: Sequence[Usage]) -> CheckResult:
-    """Every copy off the cluster still exists."""
+    """Check that the data is still safe to delete: every copy off the cluster must still exist."""
     replaced = f"{decided.layout.at(decided.layout.data)}-replaced-"
     old = [one for one in ours if one.path.startswith(replaced)]
     allowed = {one.path for one in superseded(world.look_at_places(ASK), decided.host, old)}
@@ -107,7 +115,7 @@ def _still_superseded(world: StepContext, decided: RepairDecision, ours: Sequenc
     if lost:
         return CheckResult(
             False,
-            f"{clean(lost[0])} is needed by now: its copy off the cluster is not seen. Plan again.",
+            f"{clean(lost[0])} is needed after all: its off-cluster copy was not found. Make a new plan.",
             code=Refusal.NO_BACKUP,
         )
     return CheckResult(True, "All of it is superseded.")
@@ -118,13 +126,13 @@ def _room(decided: RepairDecision, largest: Sequence[Usage]) -> Step:
     return Step(
         key="room",
         title=f"Free space on {decided.host}",
-        why=f"Largest folders: {named}. Delete what belongs to you; leave {decided.layout.data}/member "
-        "alone. The run continues as soon as there is room.",
+        why=f"Largest directories: {named}. Delete what you can, but leave {decided.layout.data}/member "
+        "alone. The run continues as soon as there is enough space.",
         action=ManualTask(),
         host=decided.host,
         already_done=_has_room(decided),
         verify=Goal(_has_room(decided), REMIND),
-        cancel="Stops watching. The disk is as it is.",
+        cancel="The run stops waiting. Nothing on the disk is changed.",
     )
 
 
@@ -137,8 +145,8 @@ def _has_room(world: StepContext, decided: RepairDecision) -> CheckResult:
     view = world.view()
     row = judge(view).member(decided.member)
     room = room_of(view, row.host, disk) if row is not None and row.host is not None else None
-    # etcd's log may tell of a full disk before df does, as with a quota of the filesystem.
+    # etcd's log may report a full disk before df does, for example with a filesystem quota.
     full = disk.full or examine(view, decided.member, probe).cause is Cause.DISK_FULL
     if full or (decided.cause is Cause.DISK_FILLS and room is not None and room.short):
-        return CheckResult(False, f"{size(disk.free)} of {size(disk.total)} are free on {clean(disk.path)}.")
-    return CheckResult(True, f"{size(disk.free)} are free on {decided.host}.")
+        return CheckResult(False, f"{size(disk.free)} of {size(disk.total)} is free on {clean(disk.path)}.")
+    return CheckResult(True, f"{size(disk.free)} is free on {decided.host}.")

@@ -1,4 +1,4 @@
-"""Decisions of a member's repair plan, as stored in its record."""
+"""The parameters of a member's repair, as stored in its record."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from etcdtui.openshift.paths import Layout
 
 @dataclass(frozen=True, slots=True)
 class RepairDecision:
-    """``what`` is the diagnosis, a sentence without final dot; ``argv`` is the repairing command."""
+    """``what`` is the diagnosis, as a sentence without a full stop. ``argv`` is the repair command."""
 
     member: int
     name: str
@@ -23,15 +23,16 @@ class RepairDecision:
     what: str
     layout: Layout
     argv: tuple[str, ...] = ()
-    container: str = ""  # the one to be ended
+    container: str = ""  # the container to stop
     source: str = ""  # the manifest to copy back
-    listed: bool = False  # a quorum lists the member whose manifest is copied back
-    chrony: str = ""  # its state, in words
-    stopped: bool = False  # chrony does not run
+    listed: bool = False  # a quorum confirmed that the member is in the member list
+    chrony: str = ""  # chrony's state, as text for the user
+    stopped: bool = False  # chrony is not running
     ours: tuple[Usage, ...] = ()  # superseded data on a full disk
-    largest: tuple[Usage, ...] = ()  # other folders there
-    secrets: Mapping[str, str] = field(default_factory=dict)  # of certificates to renew: name -> UID
-    latest: int = 0  # the operator's revision before that
+    largest: tuple[Usage, ...] = ()  # the other large directories on that disk
+    # certificate secrets to renew: name -> UID
+    secrets: Mapping[str, str] = field(default_factory=dict)
+    latest: int = 0  # the operator's latest revision before the renewal
     guard: bool = False  # the quorum guard has to be turned off
     overrides: Any = None  # the operator's previous ``unsupportedConfigOverrides``
     accept: tuple[Acceptance, ...] = ()

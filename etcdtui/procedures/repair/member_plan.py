@@ -1,4 +1,4 @@
-"""Plan of a member's repair: probe it from every host, then choose the repair for the cause."""
+"""Plans a member's repair: probes the member from every host, then chooses the repair for the cause."""
 
 from __future__ import annotations
 
@@ -35,30 +35,33 @@ KIND = "repair"
 
 @dataclass(frozen=True, slots=True)
 class RepairRequest:
-    """Repair the cause of this member's trouble."""
+    """A request to repair whatever makes this member unhealthy."""
 
     member_id: int
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
-        """Queries every host, which may take some seconds. Raises NotAllowed if there is no suitable repair,
-        with the alternative."""
+        """Diagnose the member and plan its repair.
+
+        Queries every host, which may take a few seconds. Raises NotAllowed, with an alternative, if there is
+        no suitable repair.
+        """
         view, world, member_id = context.view, context.cluster, self.member_id
-        refuse_everywhere(view, "nothing is repaired")
+        refuse_everywhere(view, "repairs are not allowed")
         if judge(view).member(member_id) is None:
             raise NotAllowed(
-                f"{view.name} has no member {member_id:x}, as far as is known.",
+                f"{view.name} has no known member {member_id:x}.",
                 "Wait until its members are shown, then choose one of them.",
                 code=Refusal.BAD_REQUEST,
             )
         probe = world.examine(member_id, lambda seen: None)
         view = world.view()
         view = replace(view, probes={**view.probes, member_id: probe})
-        # The member may have been a guess from a host's files, until members answered.
+        # Until the members responded, this member may only have been inferred from a host's files.
         row = judge(view).member(member_id)
         if row is None:
             raise NotAllowed(
-                f"The member list of {view.name} has changed meanwhile.",
+                f"The member list of {view.name} has changed in the meantime.",
                 "Choose the member again.",
                 code=Refusal.STATE_CHANGED,
             )
@@ -70,7 +73,8 @@ class RepairRequest:
             return made
         way = advise_member(view, judge(view), row)
         alone = way.member_id == member_id and judge(view).level is not Level.NO_QUORUM
-        if not (alone or _is_repair(way, member_id)):  # what is left to do depends on the others
+        # The next step depends on the state of the other members.
+        if not (alone or _is_repair(way, member_id)):
             view = replace(view, probes={**diagnose_members(world).probes, member_id: probe})
             way = advise_member(view, judge(view), row)
         if found.cause is Cause.QUOTA and _is_repair(way, member_id):
@@ -118,7 +122,7 @@ def build(
 
 
 def _repair(steps: tuple[Step, ...]) -> str:
-    """Title of the repairing step."""
+    """Return the title of the step that performs the repair."""
     return next(step.title for step in steps if step.key != GUARD_OFF)
 
 
@@ -127,7 +131,7 @@ def _clause(verdict: CheckResult) -> str:
 
 
 def _requests(context: PlanContext, node: str) -> Procedure | None:
-    """The approval of certificate requests, if the member is healthy but its node is not Ready."""
+    """Plan the approval of certificate requests, if the member is healthy but its node is not Ready."""
     facts = context.view.api.current(context.view.now, FRESH_API)
     known = facts.node(node) if facts else None
     if known is None or known.ready:
@@ -143,13 +147,13 @@ def _is_repair(way: WayOn, member_id: int) -> bool:
 
 
 def _refuse(view: ClusterView, found: Examination, way: WayOn) -> NotAllowed:
-    """Why there is no repair, with the alternative."""
+    """Return the error that explains why there is no repair, and what to do instead."""
     if not found.ails:
         return NothingToDo(f"{found.trouble}: no repair is needed.")
-    evidence = f" Seen: {found.because[0].rstrip('.')}." if found.because else ""
+    evidence = f" Evidence: {found.because[0].rstrip('.')}." if found.because else ""
     if found.needs_ssh:
         return NotAllowed(
-            f"{found.trouble}. Its repair needs SSH.{evidence}", code=Refusal.NEEDS_SSH, way=way
+            f"{found.trouble}. Repairing it needs SSH.{evidence}", code=Refusal.NEEDS_SSH, way=way
         )
     if found.repairable:
         rows = [row for row in judge(view).members if not row.well and row.member.label != found.name]
@@ -160,8 +164,8 @@ def _refuse(view: ClusterView, found: Examination, way: WayOn) -> NotAllowed:
         why = evidence
     elif found.advice is Advice.REPLACE:
         why = " It cannot be repaired in place."
+    elif way.kind is WayKind.WAIT:
+        why = " A repair would only interfere."
     else:
-        why = (
-            " A repair would disturb it." if way.kind is WayKind.WAIT else " etcdtui has no repair for that."
-        )
+        why = " etcdtui has no repair for that."
     return NotAllowed(f"{found.trouble}.{why}", code=Refusal.NO_REPAIR, way=way)

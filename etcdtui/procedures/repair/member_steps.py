@@ -21,13 +21,16 @@ FOLLOWS = 300.0  # seconds for the member to follow the leader, and for its pod 
 
 @dataclass(frozen=True, slots=True)
 class Repair:
-    """``decide`` completes the decision when the repair is planned: it queries the host and the API, and
-    raises EtcdTuiError if the repair is impossible. ``steps`` are made from the decision alone, also when an
-    interrupted run is resumed."""
+    """How to repair one cause.
+
+    ``decide`` completes the decision when the repair is planned. It queries the host and the API, and raises
+    EtcdTuiError if the repair is impossible. ``make_steps`` uses the decision alone, so it also works when an
+    interrupted run is resumed.
+    """
 
     decide: Callable[[ClusterAccess, Probe, RepairDecision], RepairDecision]
     steps: Callable[[RepairDecision], tuple[Step, ...]]
-    guarded: bool = True  # an update or deletion of the node speaks against it
+    guarded: bool = True  # The repair is risky while the node is being updated or deleted.
 
 
 _KUBELET = Repair(start.decide_kubelet, start.kubelet_steps)
@@ -54,21 +57,21 @@ REPAIRS: dict[Cause, Repair] = {
 
 
 def repair_steps(decided: RepairDecision) -> tuple[Step, ...]:
-    """The steps for the cause, then the final check."""
+    """Return the steps that repair the cause, followed by the final check."""
     return (*REPAIRS[decided.cause].steps(decided), _follow(decided))
 
 
 def _follow(decided: RepairDecision) -> Step:
     return Step(
         key="follow",
-        title=f"Check that {decided.name} follows",
-        why="The repair is over when the member votes, is close behind the leader, and its pod is ready.",
+        title=f"Wait for {decided.name} to catch up",
+        why="The repair is complete when the member votes, has caught up, and has a ready pod.",
         host=decided.host,
         verify=Goal(
             checks.follows(decided),
             FOLLOWS,
             usual_seconds=90.0,
-            alternatives="If it does not come back, look at its cause again "
+            alternatives="If it does not come back, diagnose it again "
             f"({name_diagnosis(decided.name, decided.name)}).",
         ),
         estimate=60.0,

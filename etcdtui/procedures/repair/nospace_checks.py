@@ -1,4 +1,4 @@
-"""Checks while space is freed: alarm, quota, compaction, test write."""
+"""The checks of the NOSPACE repair: alarms, quota, compaction and a test write."""
 
 from __future__ import annotations
 
@@ -20,30 +20,30 @@ from etcdtui.refusals import Refusal
 from etcdtui.text import clean, grouped, listed, size
 
 ASK = 15.0  # seconds for one command
-QUIET = 3.0  # seconds without a freed page after which all members have finished a compaction
+QUIET = 3.0  # A compaction counts as finished once no member has freed a page for this long.
 
 
 def _alarms(world: StepContext) -> dict[str, tuple[str, ...]]:
-    """Alarms by member; members that do not answer are missing."""
+    """Return each member's alarms. Members that do not respond are left out."""
     rows = judge(world.view()).members
     return {row.member.label: row.status.alarms for row in rows if row.current and row.status}
 
 
 def only_nospace(world: StepContext) -> CheckResult:
-    """NOSPACE is the only raised alarm."""
+    """Check that NOSPACE is the only raised alarm."""
     raised = {alarm for alarms in _alarms(world).values() for alarm in alarms}
     if raised == {NOSPACE}:
-        return CheckResult(True, f"The alarm {NOSPACE} is raised.")
+        return CheckResult(True, f"The {NOSPACE} alarm is raised.")
     if raised:
         return CheckResult(
             False,
-            f"{listed(sorted(raised))} is raised: etcd disarms all at once. Compare the data first: "
+            f"Raised: {listed(sorted(raised))}. etcd clears all alarms at once, so compare the data first: "
             f"{ReadKey.HASHES}",
             code=Refusal.ALARM,
         )
     return CheckResult(
         False,
-        f"The alarm {NOSPACE} is not raised any more: nothing is left to do.",
+        f"The {NOSPACE} alarm is no longer raised, so there is nothing left to do.",
         code=Refusal.NOTHING_TO_DO,
     )
 
@@ -51,50 +51,52 @@ def only_nospace(world: StepContext) -> CheckResult:
 def no_alarm(world: StepContext) -> CheckResult:
     told = _alarms(world)
     having = [name for name, alarms in told.items() if alarms]
-    if having or not told:
-        return CheckResult(False, f"{listed(having) or 'No member'} still tells of an alarm.")
+    if having:
+        return CheckResult(False, f"An alarm is still raised on {listed(having)}.")
+    if not told:
+        return CheckResult(False, "No member is reporting its alarms.")
     return CheckResult(True, "No alarm is raised.")
 
 
 def below_quota(world: StepContext) -> CheckResult:
-    """Every database file is below its quota: etcd takes writes up to there."""
+    """Check that every database file is below its quota, which is when etcd accepts writes."""
     rows = judge(world.view()).members
     for row in rows:
         if database_of(row) is None:
-            silent = f"{row.member.label} does not tell the size of its database. Try again when it responds."
+            silent = f"{row.member.label} is not reporting its database size. Try again when it responds."
             return CheckResult(False, silent, code=Refusal.STALE_DATA)
     if not (full := _list_fuller(rows, 1.0)):
-        return CheckResult(True, "Every member has room below its quota.")
+        return CheckResult(True, "Every member is below its quota.")
     if all(deletes_over_quota(row.status.version) for row in rows if row.status):
         how = "oc delete events -A --all"
     else:
         how = "etcdctl del --prefix /kubernetes.io/events/ (before 3.5.7 etcd refuses oc delete)"
     return CheckResult(
         False,
-        f"Too little was freed: {full}. Delete what is needless, such as events: {how}. {ReadKey.SPACE} "
-        f"names what is largest. Then repair again ({name_key('F', 'fix NODE')}): only a new compaction "
-        "frees the deleted keys.",
+        f"Not enough space was freed: {full}. Delete objects that you do not need, such as events: {how}. "
+        f"{ReadKey.SPACE} shows what is largest. Then repair again ({name_key('F', 'fix NODE')}), because "
+        "only a new compaction frees the deleted keys.",
         code=Refusal.DATABASE_FULL,
     )
 
 
 def ask_if_tight(world: StepContext) -> Gate:
-    """A warning before the disarm, if the alarm may soon return."""
+    """Return a gate that warns before the alarm is disarmed, if the alarm may soon return."""
     if not (tight := _list_fuller(judge(world.view()).members, MARGIN)):
         return Gate()
     return Gate(
         GateKind.CONFIRM,
-        prompt="Disarm the alarm? Little room is left, and it may soon return.",
+        prompt="Disarm the alarm? Little space is left, so it may soon return.",
         facts=(
             ("Database", tight),
-            ("Then", f"delete what is needless ({ReadKey.SPACE}), and {WriteKey.DEFRAGMENTATION}"),
+            ("Then", f"delete unneeded objects ({ReadKey.SPACE}), and {WriteKey.DEFRAGMENTATION}"),
         ),
         action="Disarm",
     )
 
 
 def _list_fuller(rows: Sequence[MemberHealth], share: float) -> str:
-    """The members whose file takes this share of the quota or more, with both sizes."""
+    """Describe the members whose database takes at least this share of the quota, with both sizes."""
     return ", ".join(
         f"{row.member.label} {size(database.file)} of {size(quota)}"
         for row in rows
@@ -104,16 +106,16 @@ def _list_fuller(rows: Sequence[MemberHealth], share: float) -> str:
 
 @deferred
 def compacted(world: StepContext, host: str, argv: tuple[str, ...], revision: int) -> CheckResult:
-    """Earlier revisions can no longer be read."""
+    """Check that earlier revisions can no longer be read."""
     done = world.runner(host).run(argv, timeout=ASK)
     if "has been compacted" in done.err() + done.out():
         return CheckResult(True, f"Compacted to revision {grouped(revision)}.")
-    return CheckResult(False, f"Revisions below {grouped(revision)} are still there.")
+    return CheckResult(False, f"Revisions below {grouped(revision)} can still be read.")
 
 
 @dataclass(slots=True)
 class Settled:
-    """No member frees pages any more: each compacts at its own pace."""
+    """Passes once no member is freeing pages any more. Each member compacts at its own pace."""
 
     revision: int
     used: dict[int, int] = field(default_factory=dict)
@@ -126,7 +128,7 @@ class Settled:
         if used != self.used or len(used) < len(rows):
             self.used, self.since = used, view.now
         if view.now - self.since < QUIET:
-            return CheckResult(False, "The members free pages.")
+            return CheckResult(False, "The members are still freeing pages.")
         return CheckResult(True, f"Compacted to revision {grouped(self.revision)}.")
 
 
@@ -138,16 +140,16 @@ def write_and_delete(
         done = world.runner(host).run(argv, timeout=ASK)
         if not done.ok:
             said = clean(causes.last_words(done.err()), 200)
-            return CheckResult(False, f"etcd refuses the test write: {said or 'it gave no reason'}.")
-    return CheckResult(True, "The cluster takes writes.")
+            return CheckResult(False, f"etcd rejected the test write: {said or 'no reason given'}.")
+    return CheckResult(True, "The cluster is accepting writes.")
 
 
 def explain(host: str, what: str) -> Callable[[int, str], str]:
-    """Known failures of a command as sentences, after ``what`` they mean."""
+    """Return a function that turns a command's failure into a message starting with ``consequence``."""
 
     def words(status: int, said: str) -> str:
         problem = causes.explain(said)
         why = problem.message if problem else clean(causes.last_words(said), 200)
-        return f"{what}: etcdctl on {host} ended with exit code {status}: {why or 'no reason given'}."
+        return f"{what}. etcdctl on {host} exited with code {status}: {why or 'no reason given'}."
 
     return words

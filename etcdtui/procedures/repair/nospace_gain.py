@@ -1,4 +1,7 @@
-"""What the repair of NOSPACE will gain, measured while it is planned, or by a step if that takes long."""
+"""Predicts how much space the NOSPACE repair will free.
+
+It is measured during planning or, if that takes too long, by a step of the run.
+"""
 
 from __future__ import annotations
 
@@ -29,17 +32,20 @@ from etcdtui.procedures.space import Measurable
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import clean, listed, size
 
-START = 8.0  # seconds until a snapshot must be arriving
-LONGEST = 30.0  # seconds for all of it: the cluster takes no writes meanwhile
-RATE = 30 << 20  # bytes a second, for an estimate
+START = 8.0  # seconds for the snapshot to start arriving
+LONGEST = 30.0  # seconds in total; short, because the cluster is rejecting writes meanwhile
+RATE = 30 << 20
 GAIN, DELETE = "Gain", "Too large"
-MEASURE = "measure"  # key of the step
+MEASURE = "measure"
 
 
 @dataclass(frozen=True, slots=True)
 class Prediction:
-    """``gain`` is followed by what to delete if it is too little. ``trouble``: why it was not measured.
-    ``postponed``: only time was lacking."""
+    """The space that the repair is expected to free.
+
+    If it is too little, ``gain`` also has rows on what to delete. ``error`` says why it was not measured.
+    ``postponed`` means that measuring only ran out of time.
+    """
 
     gain: Labelled
     trouble: str = ""
@@ -50,14 +56,15 @@ def predict_gain(
     cluster: Measurable, view: ClusterView, clock: Callable[[], float] = time.monotonic
 ) -> Prediction:
     rows = judge(view).members
-    began, share = clock(), 0.0
+    began = clock()
+    share = 0.0
 
     def note(_: str, done: int, total: int) -> None:
         nonlocal share
         share = max(share, min(1.0, done / max(total, 1)))
 
     try:
-        # A transfer that is too slow to end in time is given up early.
+        # Give up early on a transfer that is too slow to finish in time.
         space = cluster.measure_space(note, lambda: clock() - began > START + (LONGEST - START) * share)
     except EtcdTuiError as error:
         free = min((database.gain for row in rows if (database := database_of(row))), default=0)
@@ -69,15 +76,15 @@ def predict_gain(
 
 
 def build_measuring(file: int) -> Step:
-    """For a database of ``file`` bytes, which is too large to be measured while the plan is made."""
+    """Return the step that measures a database which is too large to measure during planning."""
     return Step(
         key=MEASURE,
         title="Measure what can be freed",
-        why="If live objects fill the database, it names those to delete before any member is blocked.",
+        why="If live objects fill the database, this shows what to delete before any member is blocked.",
         action=LocalWork(_measure(file)),
         gate=Gate(
             GateKind.CONFIRM,
-            prompt="Measure first? The alarm stays meanwhile.",
+            prompt="Measure first? The alarm stays raised in the meantime.",
             optional=True,
             facts=(("Reads", f"a snapshot of {size(file)}; no member is blocked"),),
             action="Measure",
@@ -90,9 +97,9 @@ def build_measuring(file: int) -> Step:
 
 @deferred
 def add_gain(world: StepContext, gate: Gate, least: Labelled) -> Gate:
-    """The gate with the gain as the step measured it, or else with the ``least`` one."""
+    """Return the gate with the gain that the step measured, or else with ``minimum_gain``."""
     measured = tuple((label, words) for label, words in world.fact(MEASURE, "gain") or ())
-    prompt = f"This frees too little. {gate.prompt}" if len(measured) > 1 else gate.prompt
+    prompt = f"This will not free enough space. {gate.prompt}" if len(measured) > 1 else gate.prompt
     return replace(gate, prompt=prompt, facts=(*(measured or least), *gate.facts))
 
 
@@ -119,7 +126,8 @@ def _describe(space: Space, rows: Sequence[MemberHealth]) -> Labelled:
     if deletions := advise_deletions(space, rows):
         first, *others = deletions
         facts.append((DELETE, first.sentence))
-        facts += [("By hand", first.command)] if first.command else []
+        if first.command:
+            facts.append(("By hand", first.command))
         if others:
             facts.append(
                 ("Also", f"{listed([clean(one.group.name) for one in others])}: see {ReadKey.SPACE}")

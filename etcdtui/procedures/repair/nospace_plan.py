@@ -1,8 +1,10 @@
-"""Plan against the alarm NOSPACE: backup, compaction, defragmentation, then disarm and test. Disarmed first,
-the alarm would return with the next write.
+"""Plans the repair of the NOSPACE alarm: back up, compact, defragment, then disarm the alarm and test a
+write.
 
-No debug pod can be made under this alarm. A host that only the API reaches runs etcdctl in etcd's own pod,
-and can neither take the backup nor be locked.
+If the alarm were disarmed first, it would return with the next write.
+
+Debug pods cannot be created while this alarm is raised. A host that is reachable only through the API runs
+etcdctl in the etcd pod, and can neither take the backup nor be locked.
 """
 
 from __future__ import annotations
@@ -52,8 +54,8 @@ if TYPE_CHECKING:
 
 KIND = "nospace"
 TEST_KEY = "etcdtui/test-write"
-TOO_LITTLE = "This frees too little. First delete what is not needed, then plan it again."
-NO_POD = "it needs SSH, because no debug pod can be made under this alarm"
+TOO_LITTLE = "This will not free enough space. Delete what you do not need, then plan again."
+NO_POD = "it needs SSH, because this alarm prevents creating a debug pod"
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,17 +71,17 @@ class SpaceDecision:
     put: tuple[str, ...]
     delete: tuple[str, ...]
     defect: str = ""  # known defect of this etcd version that makes a defragmentation risk data
-    locks: bool = True  # False: SSH reaches no host
+    locks: bool = True  # False if no host is reachable over SSH
     turns: tuple[defragment.Turn, ...] = ()
     backup: BackupDecision | None = None  # offered first
-    gain: Labelled = ()  # as predicted, followed by what to delete if it is too little
-    measures: bool = False  # planning had no time for it
-    reused_backup: str = ""  # describes a fresh one that makes ``backup`` unnecessary
+    gain: Labelled = ()  # the prediction, followed by what to delete if it is too little
+    measures: bool = False  # a step measures the gain, because planning ran out of time
+    reused_backup: str = ""  # describes a recent backup that makes ``backup`` unnecessary
 
 
 @dataclass(frozen=True, slots=True)
 class NospaceRequest:
-    """Clear the alarm NOSPACE."""
+    """A request to clear the NOSPACE alarm."""
 
     kind: ClassVar[str] = KIND
 
@@ -88,17 +90,17 @@ class NospaceRequest:
 
 
 def plan(view: ClusterView, world: Cluster, *, procedure_id: str, now: float) -> Procedure:
-    """Raises NotAllowed if the alarm is not raised, or a member is unhealthy."""
-    refuse_everywhere(view, f"the alarm {NOSPACE} stays")
+    """Plan to clear the NOSPACE alarm. Raises NotAllowed if it is not raised, or if a member is unhealthy."""
+    refuse_everywhere(view, f"the {NOSPACE} alarm cannot be cleared")
     health = judge(view)
     rows = [row for row in health.members if row.current and row.status]
     alarms = {alarm for row in rows if row.status for alarm in row.status.alarms}
     if NOSPACE not in alarms:
-        raise NotAllowed(f"The alarm {NOSPACE} is not raised in {view.name}.", code=Refusal.NOTHING_TO_DO)
+        raise NotAllowed(f"The {NOSPACE} alarm is not raised in {view.name}.", code=Refusal.NOTHING_TO_DO)
     if alarms != {NOSPACE}:
         raise NotAllowed(
             f"{listed(sorted(alarms))} are raised together, and etcd disarms all alarms at once.",
-            f"Compare the members' data ({ReadKey.HASHES}), then clear the alarm CORRUPT first: "
+            f"Compare the members' data ({ReadKey.HASHES}), then clear the CORRUPT alarm first: "
             f"{name_page('replace')}",
             code=Refusal.ALARM,
         )
@@ -112,16 +114,20 @@ def plan(view: ClusterView, world: Cluster, *, procedure_id: str, now: float) ->
     except EtcdTuiError as exc:
         raise NotAllowed(f"No host can run etcdctl: {exc.message}", exc.hint, code=Refusal.NO_HOST) from exc
     decided = replace(decided, turns=turns, reused_backup=describe_reused_backup(view))
-    reasons = [f"Revisions below {grouped(decided.revision)} go; every key keeps its present value."]
+    reasons = [
+        f"Revisions below {grouped(decided.revision)} are discarded. Every key keeps its current value."
+    ]
     try:
         decided = replace(decided, backup=_plan_backup(view, world, procedure_id, now).decided)
     except NotAllowed as exc:
         reasons += [f"No backup can be taken first: {exc.message}", _tell_last_backup(view)]
     predicted = predict_gain(world, view)
     decided = replace(decided, gain=predicted.gain, measures=predicted.postponed)
-    reasons += [predicted.trouble] if predicted.trouble else []
+    if predicted.trouble:
+        reasons.append(predicted.trouble)
     made = build(procedure_id, view.name, decided, tuple(reasons))
-    if frozen := list_disturbances(view):  # no progress can be stored, so they wait for this repair
+    # These operations cannot store their progress, so they are waiting for this repair.
+    if frozen := list_disturbances(view):
         return replace(made, summary=(*made.summary, ("Caution", frozen[0].sentence)))
     return made
 
@@ -131,7 +137,7 @@ def _find_ssh_hosts(view: ClusterView) -> tuple[HostView, ...]:
 
 
 def _plan_backup(view: ClusterView, world: ClusterAccess, procedure_id: str, now: float) -> Procedure:
-    """Raises NotAllowed."""
+    """Plan a backup on the hosts that are reachable over SSH. Raises NotAllowed."""
     over_ssh = replace(view, hosts=_find_ssh_hosts(view))
     if not over_ssh.hosts:
         raise NotAllowed(f"{NO_POD}.", code=Refusal.NEEDS_SSH)
@@ -141,7 +147,7 @@ def _plan_backup(view: ClusterView, world: ClusterAccess, procedure_id: str, now
 def _tell_last_backup(view: ClusterView) -> str:
     last = last_proven(view, off_cluster=True)
     if last is None or last.taken is None:
-        return "No recent verified backup is known off the cluster."
+        return "There is no known recent, verified backup off the cluster."
     return f"The last verified backup off the cluster is {age(view.now - last.taken)} old."
 
 
@@ -175,7 +181,8 @@ def build(
         *((build_measuring(largest),) if decided.measures else ()),
         *backup_first(procedure_id, cluster, decided.backup),
         *_compact(decided, turns, lacking),
-        *(replace(ask_to_accept(risk), key="risk") for risk in risks),  # its key in released records
+        # Released versions recorded this step under the key "risk".
+        *(replace(ask_to_accept(risk), key="risk") for risk in risks),
         *defragment.steps(turns, out_of_space=True),
         _disarm(decided),
         _write(decided),
@@ -188,7 +195,7 @@ def build(
         *(lacking or (("Backup", decided.reused_backup or "taken first"),)),
         *summarise(risks),
     )
-    title = f"End the alarm {NOSPACE} in {cluster}"
+    title = f"Clear the {NOSPACE} alarm on {cluster}"
     return Procedure(
         KIND,
         procedure_id,
@@ -205,11 +212,11 @@ def build(
 
 
 def _list_lacking(decided: SpaceDecision) -> Labelled:
-    """The safeguards that this run does without."""
+    """Return a summary row for each safeguard that this run has to do without."""
     if not decided.locks:
         return (
             ("Backup", f"none: {NO_POD}"),
-            ("Lock", "none is taken or seen: make sure that no other operator is at work"),
+            ("Lock", "none: make sure that nobody else is working on the cluster"),
         )
     return () if decided.backup else (("Backup", "none can be taken now"),)
 
@@ -222,8 +229,8 @@ def _compact(
         GateKind.CONFIRM,
         prompt=f"Compact to revision {revision}?",
         facts=(
-            ("Keys", "keep their present values"),
-            ("Older values", "cannot be read any more"),
+            ("Keys", "keep their current values"),
+            ("Older values", "can no longer be read"),
             *lacking,
         ),
         command=f"etcdctl compaction --physical {decided.revision}",
@@ -232,12 +239,12 @@ def _compact(
     job = Step(
         key="compact",
         title="Compact old revisions",
-        why="Kubernetes compacts every five minutes, by a write that the alarm refuses. This is the newest "
-        "revision that every member has: watches that are up to date notice nothing.",
+        why="Kubernetes compacts every five minutes, but that needs a write, which the alarm blocks. This is "
+        "the newest revision that every member has, so up-to-date watches are not affected.",
         action=HostJob(
             decided.compact,
             directory=decided.directory,
-            explain=checks.explain(decided.host, "Whether it was compacted is not known"),
+            explain=checks.explain(decided.host, "It is unknown whether the compaction ran"),
         ),
         host=decided.host,
         gate=replace(gate, facts=(*decided.gain, *gate.facts)),
@@ -248,16 +255,16 @@ def _compact(
         ),
         already_done=checks.compacted(decided.host, decided.compacted, decided.revision),
         verify=Goal(checks.Settled(decided.revision), 600.0),
-        cancel="etcdctl is ended; etcd finishes the compaction all the same. No key is lost.",
+        cancel="etcdctl is stopped, but etcd still finishes the compaction. No key is lost.",
         skippable=False,
         estimate=30.0,
-        changes=(Change(f"keys keep no values of before revision {revision}"),),
+        changes=(Change(f"values older than revision {revision} were discarded"),),
     )
-    # A compaction that is found done, as after a lost connection, may still be freeing pages.
+    # A compaction that appears to be done, for example after a lost connection, may still be freeing pages.
     wait = Step(
         key="compacted",
         title="Wait until the pages are free",
-        why="A defragmentation returns only the pages that are free by then.",
+        why="Defragmenting reclaims only the pages that are already free.",
         verify=job.verify,
         skippable=False,
         added_later=True,
@@ -268,8 +275,8 @@ def _compact(
 def _disarm(decided: SpaceDecision) -> Step:
     return Step(
         key="disarm",
-        title=f"Disarm the alarm {NOSPACE}",
-        why="Every member has room below its quota, as just read. From here on the cluster takes writes.",
+        title=f"Disarm the {NOSPACE} alarm",
+        why="Every member was just found to be below its quota. After this, the cluster accepts writes.",
         action=HostCommand(
             decided.disarm, explain=checks.explain(decided.host, "The alarm was not disarmed")
         ),
@@ -278,7 +285,7 @@ def _disarm(decided: SpaceDecision) -> Step:
         prechecks=(checks.only_nospace, checks.below_quota),
         already_done=checks.no_alarm,
         verify=Goal(checks.no_alarm),
-        cancel="Stops. The alarm stays, and nothing can be written.",
+        cancel="The run stops. The alarm stays raised, and nothing can be written.",
         skippable=False,
         changes=(Change("the alarm was disarmed"),),
     )
@@ -288,12 +295,12 @@ def _write(decided: SpaceDecision) -> Step:
     return Step(
         key="write",
         title="Write and delete a test key",
-        why=f"Only a write proves that writes go through. The key {TEST_KEY} is none of Kubernetes'.",
+        why=f"Only a write shows that writes succeed. Kubernetes does not use the key {TEST_KEY}.",
         action=LocalWork(
             checks.write_and_delete(decided.host, decided.put, decided.delete), argv=decided.put
         ),
         host=decided.host,
-        cancel=f"Stops. The key {TEST_KEY} may stay; it disturbs nobody.",
+        cancel=f"The run stops. The key {TEST_KEY} may be left behind, which is harmless.",
         skippable=False,
         changes=(),
     )

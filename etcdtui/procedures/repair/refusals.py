@@ -1,4 +1,4 @@
-"""Reasons against any repair, whatever its cause."""
+"""Refusals that apply to every repair, whatever its cause."""
 
 from __future__ import annotations
 
@@ -9,7 +9,10 @@ from etcdtui.refusals import Refusal
 
 
 def refuse_everywhere(view: ClusterView, what: str) -> None:
-    """Raises NotAllowed; ``what`` is the clause about what is not done."""
+    """Raise NotAllowed if something else manages this etcd.
+
+    ``consequence`` is a clause that says what will not be done. It starts the message.
+    """
     kept = keeper(view)
     if kept is not None:
         raise NotAllowed(

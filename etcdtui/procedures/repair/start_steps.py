@@ -1,4 +1,4 @@
-"""Repairs after which the kubelet starts etcd: of itself, of a hanging container, of a moved manifest."""
+"""Repairs that get etcd started: start the kubelet, stop a hung container, move the manifest back."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.states import GateKind
 from etcdtui.refusals import Refusal
 
-COMES = 120.0  # seconds for a new container: the host releases etcd's ports late
+COMES = 120.0  # seconds; long, because the host is slow to release etcd's ports
 
 
 # -- the kubelet
@@ -33,8 +33,8 @@ def kubelet_steps(decided: RepairDecision) -> tuple[Step, ...]:
         decided,
         "start",
         f"Start the kubelet on {decided.host}",
-        "The kubelet starts etcd's container as the static pod manifest says. Containers that run are not "
-        "touched.",
+        "The kubelet starts etcd's container from the static pod manifest. Running containers are not "
+        "affected.",
         _ask(decided, f"Start the kubelet on {decided.host}?", "Start it"),
         "its kubelet was started",
     )
@@ -44,12 +44,12 @@ def kubelet_steps(decided: RepairDecision) -> tuple[Step, ...]:
 
 
 def decide_container(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> RepairDecision:
-    """Raises NotAllowed if it has ended, or if the quorum may need it."""
+    """Decide to stop etcd's container. Raises NotAllowed if it has exited, or if quorum may depend on it."""
     container = probe.own.container if probe.own else None
     if container is None or not container.running:
         raise NotAllowed(
-            f"No container of etcd is seen to run on {decided.host}.",
-            "Look again, then plan the repair.",
+            f"No running etcd container was found on {decided.host}.",
+            "Diagnose the member again, then plan the repair.",
             code=Refusal.STATE_CHANGED,
         )
     quorum = checks.spared(world.view(), decided.member, decided.cause)
@@ -64,7 +64,7 @@ def container_steps(decided: RepairDecision) -> tuple[Step, ...]:
         decided,
         "end",
         f"Stop etcd's container on {decided.host}",
-        "Its process does not respond. The kubelet starts a new one, with the same data.",
+        "Its process is not responding. The kubelet starts a new one with the same data.",
         _ask(
             decided,
             f"Stop etcd's container on {decided.host}? The kubelet restarts it.",
@@ -79,7 +79,7 @@ def container_steps(decided: RepairDecision) -> tuple[Step, ...]:
 
 
 def decide_manifest(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> RepairDecision:
-    """Raises NotAllowed if no manifest is found."""
+    """Decide which copy of the manifest to move back. Raises NotAllowed if none is found."""
     if probe.own is not None and probe.own.whole:
         state = checks.host_state(world, decided)
         source = state.best.path if state and state.best else ""
@@ -87,8 +87,8 @@ def decide_manifest(world: ClusterAccess, probe: Probe, decided: RepairDecision)
         source = _find_installed_manifest(world, decided)
     if not source:
         raise NotAllowed(
-            f"No static pod manifest of etcd was found on {decided.host}.",
-            "Ask who moved it, or force an etcd redeployment: its operator writes a new one.",
+            f"No static pod manifest for etcd was found on {decided.host}.",
+            "Find out who moved it, or force an etcd redeployment so that the operator writes a new one.",
             code=Refusal.NO_REPAIR,
         )
     listed = checks.in_member_list(decided)(world).allowed
@@ -97,7 +97,7 @@ def decide_manifest(world: ClusterAccess, probe: Probe, decided: RepairDecision)
 
 
 def _find_installed_manifest(world: ClusterAccess, decided: RepairDecision) -> str:
-    """The manifest of the revision that the operator reports for the node; empty if unknown."""
+    """Return the manifest path of the revision that the operator reports for the node, or "" if unknown."""
     for node in parse_rollout(world.objects().get(ETCD)).nodes:
         if node.name == decided.name and node.current:
             return f"{decided.layout.at(decided.layout.resources)}/etcd-pod-{node.current}/{scripts.MANIFEST}"
@@ -105,8 +105,11 @@ def _find_installed_manifest(world: ClusterAccess, decided: RepairDecision) -> s
 
 
 def manifest_steps(decided: RepairDecision) -> tuple[Step, ...]:
-    """Without a quorum that lists the member, a restore may be running, during which
-    etcd must not start with old data."""
+    """Return the step that copies the manifest back.
+
+    Unless a quorum lists the member, the user must type its name: a restore may be running, and etcd must not
+    start with old data during a restore.
+    """
     asked = _ask(
         decided,
         f"Put etcd's manifest back on {decided.host}? First find out who removed it, and why.",
@@ -122,9 +125,9 @@ def manifest_steps(decided: RepairDecision) -> tuple[Step, ...]:
     return _act(
         decided,
         "manifest",
-        f"Put back the manifest on {decided.host}",
-        f"The kubelet runs what lies in its folder of manifests. A copy of {decided.source} is put "
-        "there; the file itself stays.",
+        f"Put the manifest back on {decided.host}",
+        f"The kubelet runs every manifest in its manifests directory. {decided.source} is copied "
+        "there, and the original is kept.",
         asked,
         "etcd's static pod manifest was copied back",
         *((checks.in_member_list(decided),) if decided.listed else ()),
@@ -138,7 +141,7 @@ def _ask(decided: RepairDecision, prompt: str, action: str, *facts: tuple[str, s
 def _act(
     decided: RepairDecision, key: str, title: str, why: str, gate: Gate, change: str, *before: Check
 ) -> tuple[Step, ...]:
-    """The repairing command; ``before`` are additional checks."""
+    """Return the single step that runs the repair command, with ``extra_checks`` added to its prechecks."""
     step = Step(
         key=key,
         title=title,

@@ -1,4 +1,4 @@
-"""Risks that the user has to accept by typing before a backup is restored. Pure."""
+"""The risks that the user must accept, by typing a phrase, before a backup is restored. No I/O."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ from etcdtui.procedures.restore.decision import ANSWERS, MAY_ANSWER, ChosenBacku
 def to_accept(
     view: ClusterView, backup: Backup, taken: ChosenBackup, survivors: tuple[Survivor, ...]
 ) -> tuple[Acceptance, ...]:
-    """All risks of restoring this backup now."""
+    """Return all risks of restoring this backup now."""
     name = label(backup, view.now)
     said: list[Acceptance] = []
     health = judge(view)
     if health.level is not Level.NO_QUORUM:
         unknown = health.level is Level.UNKNOWN
-        told = "It is not known whether etcd has quorum" if unknown else "etcd has quorum"
+        told = "It is unknown whether etcd has quorum" if unknown else "etcd has quorum"
         said.append(
             Acceptance(
                 MAY_ANSWER if unknown else ANSWERS,
@@ -37,8 +37,9 @@ def to_accept(
         said.append(
             Acceptance(
                 "identity",
-                "Confirm whose backup it is",
-                f"The {name} may be of another cluster, and would then destroy {view.name}. {whose.sentence}",
+                "Confirm the backup's cluster",
+                f"The {name} may be from another cluster, and would then destroy {view.name}. "
+                f"{whose.sentence}",
                 f"{backup.stamp} is of {view.name}",
             )
         )
@@ -48,45 +49,46 @@ def to_accept(
             Acceptance(
                 "release",
                 "Accept another minor release",
-                f"The {name} was taken on {taken.version}, and {view.name} runs {now}. OpenShift does not "
-                "support that: the cluster may not start.",
+                f"The {name} was taken on {taken.version}, but {view.name} runs {now}. OpenShift does not "
+                "support this, and the cluster may not start.",
                 f"accept {taken.version} on {now}",
             )
         )
     elif not taken.version or not now or taken.version != now:
-        was = (
-            f"was taken on {taken.version}" if taken.version else "does not say on which release it was taken"
-        )
-        runs = f"{view.name} runs {now}" if now else f"the release of {view.name} is not known"
+        was = f"was taken on {taken.version}" if taken.version else "does not record its release"
+        if now:
+            runs = f"{view.name} runs {now}"
+            phrase = f"accept {taken.version or 'unknown'} on {now}"
+        else:
+            runs = f"the release of {view.name} is unknown"
+            phrase = f"{view.name} runs {taken.version or 'the same release'}"
         said.append(
             Acceptance(
                 "release",
                 "Accept another release",
-                f"The {name} {was}, and {runs}. OpenShift supports the same release only: the cluster may "
-                "not start.",
-                f"accept {taken.version or 'unknown'} on {now}"
-                if now
-                else f"{view.name} runs {taken.version or 'the same release'}",
+                f"The {name} {was}, and {runs}. OpenShift only supports restoring to the same release, so "
+                "the cluster may not start.",
+                phrase,
             )
         )
     if backup.database_copy:
         said.append(
             Acceptance(
                 "database-copy",
-                "Accept unproven data",
+                "Accept unverified data",
                 f"The {name} is a copy of etcd's database file: {UNPROVEN}. Its static pods may not match.",
                 f"accept unproven {backup.stamp}",
             )
         )
     elif backup.dirty:
-        cause = "during a rollout, or put together from single files"
+        cause = "during a rollout, or assembled from separate files"
         if backup.pre_restore:
             cause = "by force before a restore"
         said.append(
             Acceptance(
                 "dirty",
                 "Accept a forced backup",
-                f"The {name} was taken {cause}: its static pods and its data may not match.",
+                f"The {name} was taken {cause}, so its static pods and its data may not match.",
                 f"accept {backup.stamp}",
             )
         )
@@ -105,15 +107,15 @@ def to_accept(
         beside = gap(backup, living, foreign=foreign_to(view, backup), now=view.now)
         if beside.behind:
             count = beside.revisions
-            lost = in_revisions(count) if count else "Later writes"
-            loss = f"{lost} on {living.name} are lost: the {name} lacks them."
+            lost = in_revisions(count) if count else "later writes"
+            loss = f"You will lose {lost} that {living.name} has and the {name} does not."
             if count is None and beside.seconds is None:
                 loss = f"Writes on {living.name} may be lost: the {name} cannot be compared with its data."
             said.append(
                 Acceptance(
                     "newer",
                     "Accept the loss of newer data",
-                    f"{loss} Kubernetes itself writes some every second.",
+                    f"{loss} Kubernetes itself writes new revisions every second.",
                     f"lose {count} revisions" if count else "lose newer data",
                 )
             )

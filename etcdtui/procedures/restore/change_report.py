@@ -1,6 +1,6 @@
-"""Report of the changes that a restore or its undo has made so far, host by host, with undo commands.
+"""Reports what a restore or its undo has changed so far, host by host, with the commands to undo it.
 
-Based on the run's record alone, so that it works while no host answers.
+The report uses only the run's record, so it works even when no host responds.
 """
 
 from __future__ import annotations
@@ -22,26 +22,26 @@ from etcdtui.text import listed
 
 KINDS = (*RESTORES, UNDOING)
 
-NOTHING = "It has changed nothing on any host."
-UNREADABLE = "What it changed is not known: its record is incomplete. See its commands."
+NOTHING = "It has not changed anything on any host."
+UNREADABLE = "Its record is incomplete, so what it changed is unknown. See the commands that it ran."
 BY_HAND = (
-    "By hand: first stop etcd on every host (manifest moved away, containers ended), then follow each list "
-    "from top to bottom. Overwrite nothing: rename what is in the way."
+    "To do it by hand, first stop etcd on every host (move its manifest away and stop its containers), then "
+    "follow each list from top to bottom. Do not overwrite anything: rename whatever is in the way."
 )
 
 
 def changes(run: RunRecord) -> tuple[Change, ...]:
-    """The changes in order; none for other kinds of runs, and for an incomplete record."""
+    """Return the run's changes in order. Other kinds of runs, and incomplete records, have none."""
     return _changes(run) or ()
 
 
 def to_put_back(run: RunRecord) -> bool:
-    """Whether files on a host are still moved away."""
+    """Return whether any files that the run moved on a host have not been moved back."""
     return _to_undo(changes(run))
 
 
 def lines(run: RunRecord, *, read_only: bool = False) -> list[str]:
-    """The full report, for the journal or a screen; empty for other kinds of runs."""
+    """Return the lines of the full report, for the journal or a screen. Other kinds of runs have none."""
     if run.kind not in KINDS:
         return []
     changes = _changes(run)
@@ -50,7 +50,7 @@ def lines(run: RunRecord, *, read_only: bool = False) -> list[str]:
     # While the restored cluster runs, its files must not be moved by hand.
     by_hand = run.ending is not Ending.DONE
     undo = WriteKey.UNDO_RESTORE.shown(read_only)
-    out = ["What it changed, and how to undo that:" if by_hand else "What it changed:"]
+    out = ["What it changed, and how to undo it:" if by_hand else "What it changed:"]
     for host, there in _by_host(changes):
         out.append(f"  {host or 'through the API'}")
         for change in sorted(there, key=lambda one: one.turn):
@@ -58,7 +58,7 @@ def lines(run: RunRecord, *, read_only: bool = False) -> list[str]:
             if change.undo and by_hand:
                 out.append(f"      undo: {change.undo}")
     if by_hand and _to_undo(changes):
-        step_by_step = f"etcdtui does all of that step by step: {undo}."
+        step_by_step = f"etcdtui can undo all of this step by step: {undo}."
         out.append(f"  {step_by_step if run.kind in RESTORES else advise_resuming()} {BY_HAND}")
     elif _to_undo(changes) and run.kind in RESTORES:
         out.append(f"  To undo the whole restore: {undo}.")
@@ -66,29 +66,30 @@ def lines(run: RunRecord, *, read_only: bool = False) -> list[str]:
 
 
 def reporting(made: Procedure) -> Procedure:
-    """Make a procedure report its changes if it ends early."""
+    """Return the procedure, set up to report its changes if it ends early."""
     return replace(made, changed=in_short)
 
 
 def in_short(made: Procedure, history: RunHistory) -> str:
-    """The changes in one sentence, for an early end; the advice comes first, because the paths are long."""
+    """Summarise the changes of a run that ended early. The advice comes first, because the paths are long."""
     found = made.changes_in(history)
     said = [_on(host, there) for host, there in _by_host(found)] or [NOTHING]
     if made.kind not in RESTORES:
         said.insert(0, advise_resuming())
     elif found:
-        said.insert(0, advise_undoing() if _to_undo(found) else "Nothing has to be undone.")
+        said.insert(0, advise_undoing() if _to_undo(found) else "Nothing needs to be undone.")
     return " ".join(said)
 
 
 def _on(host: str, found: list[Change]) -> str:
-    """For moved files the new path is enough."""
+    """Describe the changes on one host. For moved files, only the new path is given."""
     sure = [one.kept for one in found if one.kept and one.sure]
     perhaps = [one.kept for one in found if one.kept and not one.sure]
     said = [f"moved to {listed(sure)}"] if sure else []
-    said += [f"perhaps moved to {listed(perhaps)}"] if perhaps else []
+    said += [f"possibly moved to {listed(perhaps)}"] if perhaps else []
     said += [one.clause for one in found if not one.kept]
-    return f"{f'On {host}' if host else 'Through the API'}: {'; '.join(said)}."
+    location = f"On {host}" if host else "Through the API"
+    return f"{location}: {'; '.join(said)}."
 
 
 def _by_host(found: Iterable[Change]) -> Iterator[tuple[str, list[Change]]]:
@@ -101,7 +102,7 @@ def _to_undo(found: Iterable[Change]) -> bool:
 
 
 def _changes(run: RunRecord) -> tuple[Change, ...] | None:
-    """None if the plan cannot be rebuilt from its record."""
+    """Return the run's changes, or None if its plan cannot be rebuilt from the record."""
     try:
         return rebuild(run).changes_in(history_of(run.entries)) if run.kind in KINDS else ()
     except NotAllowed:
@@ -109,8 +110,8 @@ def _changes(run: RunRecord) -> tuple[Change, ...] | None:
 
 
 def advise_undoing() -> str:
-    return f"To undo it: abandon it, then {WriteKey.UNDO_RESTORE}."
+    return f"To undo it, abandon it, then {WriteKey.UNDO_RESTORE}."
 
 
 def advise_resuming() -> str:
-    return f"Resume it to move back the rest ({WriteKey.RESUME})."
+    return f"Resume it to move the remaining files back ({WriteKey.RESUME})."

@@ -1,4 +1,4 @@
-"""Choice of the backup and of the recovery host, with reasons and refusals."""
+"""Selects the backup and the recovery host for a restore, with the reasons for and against each."""
 
 from __future__ import annotations
 
@@ -25,29 +25,33 @@ from etcdtui.procedures.restore.survey import Survey, node_of
 from etcdtui.refusals import Refusal
 from etcdtui.text import grouped, listed, size
 
-WAL = 128 << 20  # bytes that a restored member writes in addition to its database
-ANSWER = 20.0  # seconds for a host to answer
-CLOCK = 2.0  # seconds between the clocks of two hosts above which certificates and leases may fail
+WAL = 128 << 20  # what a restored member writes in addition to its database
+ANSWER = 20.0  # seconds for a host to respond
+# Certificates and leases may fail if the clocks of two hosts differ by more than this.
+CLOCK = 2.0
 
 
 def backup_of(view: ClusterView, stamp: str | None) -> Backup:
-    """The backup with that stamp; without one the newest verified backup that is, or may be,
-    of this cluster. Raises NotAllowed."""
+    """Return the backup with that time stamp.
+
+    Without a stamp, return the newest verified backup that is, or may be, from this cluster. Raises
+    NotAllowed.
+    """
     if stamp is None:
         newest = last_proven(view) or next((b for b in view.known_backups if _may_be_ours(view, b)), None)
         if newest is None:
             raise NotAllowed(
                 f"No verified backup of {view.name} was found.",
-                f"List all with {name_command('backups')}; copying one from its host verifies it. For one "
-                f"that is kept elsewhere: {name_command('restore --dry-run --backup FOLDER')}.",
+                f"List all backups with {name_command('backups')}. Downloading one from its host verifies "
+                f"it. For a backup kept elsewhere: {name_command('restore --dry-run --backup FOLDER')}.",
                 code=Refusal.NO_BACKUP,
             )
         return newest
     found = [b for b in view.known_backups if b.stamp == stamp]
     if not found:
         raise NotAllowed(
-            f"No backup is called {stamp}.",
-            f"Name a time stamp as {name_command('backups')} shows it, or a folder, archive or file on "
+            f"There is no backup called {stamp}.",
+            f"Give a time stamp as shown by {name_command('backups')}, or a directory, archive or file on "
             "this machine.",
             code=Refusal.NO_BACKUP,
         )
@@ -56,34 +60,39 @@ def backup_of(view: ClusterView, stamp: str | None) -> Backup:
         where = listed([", ".join(b.places) for b in proven])
         raise NotAllowed(
             f"Several different backups are called {stamp}: {where}.",
-            "Two hosts took one in the same second: delete the wrong one.",
+            "Two hosts took a backup in the same second. Delete the wrong one.",
             code=Refusal.SEVERAL_BACKUPS,
         )
     return proven[0] if proven else found[0]
 
 
 def _may_be_ours(view: ClusterView, backup: Backup) -> bool:
-    """Whether a backup is verified but its cluster unknown: with the cluster down there may be no other."""
+    """Return whether the backup is verified but its cluster is unknown.
+
+    While the cluster is down, such a backup may be the only one available.
+    """
     known = backup.proven and not backup.dirty and backup.age(view.now) is not None
     return known and foreign_to(view, backup) is None
 
 
 def chosen(view: ClusterView, backup: Backup, recovery: str) -> ChosenBackup:
-    """The files to restore, from the nearest location. Raises NotAllowed
-    if the backup must not be restored."""
+    """Return the files to restore, from the nearest location.
+
+    Raises NotAllowed if the backup must not be restored.
+    """
     name = label(backup, view.now)
     if not backup.complete:
         raise NotAllowed(
             f"The {name} is incomplete: one of its two files is missing.",
-            "Take another one.",
+            "Choose another backup.",
             code=Refusal.BAD_BACKUP,
         )
     told = backup.manifest
     if told is not None and foreign_to(view, backup):
         raise NotAllowed(
-            f"The {name} is of another cluster ({_cluster_of(told, view)}): restored here it would destroy "
+            f"The {name} is from another cluster ({_cluster_of(told, view)}). Restoring it would destroy "
             "this one.",
-            f"Take one of this cluster.{_installed_again(view)}",
+            f"Choose a backup of this cluster.{_installed_again(view)}",
             code=Refusal.OTHER_CLUSTER,
         )
     if not backup.proven or told is None or told.resources is None or not told.good:
@@ -94,7 +103,8 @@ def chosen(view: ClusterView, backup: Backup, recovery: str) -> ChosenBackup:
     )
     if not copies:
         raise NotAllowed(
-            f"The {name} is only in {listed(backup.places)}: a restore needs it here or on a host.",
+            f"The {name} is only in {listed(backup.places)}. A restore needs it on this machine or "
+            "on a host.",
             f"Download it: {pick('d, then b, or ', '')}{name_command('fetch', backup.stamp)}.",
             code=Refusal.NO_BACKUP,
         )
@@ -116,17 +126,20 @@ def chosen(view: ClusterView, backup: Backup, recovery: str) -> ChosenBackup:
 
 
 def _verifying(backup: Backup) -> str:
-    """How an unverified backup is verified, by where its files are."""
+    """Return advice on how to verify the backup, depending on where its files are."""
     if backup.copy_in(HERE) is not None:
         return f"Verify it: {pick('d, then v', name_command('verify', backup.stamp))}."
     if any(copy.place.is_host for copy in backup.copies):
         return f"Download it, which verifies it: {name_key('d, then b', ':backups')}."
-    return "Take another one."
+    return "Choose another backup."
 
 
 def as_read(view: ClusterView, backup: Backup, taken: ChosenBackup) -> ChosenBackup:
-    """``taken`` with the release stored in the local snapshot, if only the manifest is known so far: older
-    versions of etcdtui wrote the release of the observed cluster there. Raises NotAllowed."""
+    """Return ``chosen_backup`` with the release that is stored in its local snapshot.
+
+    The snapshot is read only if the manifest's release did not come from it: older versions of etcdtui
+    recorded the release of the cluster they were watching. Raises NotAllowed.
+    """
     if taken.host or backup.manifest is None or backup.manifest.read_openshift:
         return taken
     try:
@@ -135,9 +148,9 @@ def as_read(view: ClusterView, backup: Backup, taken: ChosenBackup) -> ChosenBac
         return taken  # the restore verifies it before it stops anything
     if found.other_than(view.openshift):
         raise NotAllowed(
-            f"The {label(backup, view.now)} is of another cluster ({found}; {view.name} has the ID "
-            f"{view.openshift.cluster_id}): restored here it would destroy this one.",
-            f"Take one of this cluster. Its manifest is wrong: "
+            f"The {label(backup, view.now)} is from another cluster ({found}; {view.name} has the ID "
+            f"{view.openshift.cluster_id}). Restoring it would destroy this one.",
+            "Choose a backup of this cluster. This backup's manifest is wrong: "
             f"{name_command('verify', backup.stamp)} corrects it.",
             code=Refusal.OTHER_CLUSTER,
         )
@@ -145,7 +158,7 @@ def as_read(view: ClusterView, backup: Backup, taken: ChosenBackup) -> ChosenBac
 
 
 def _cluster_of(told: Manifest, view: ClusterView) -> str:
-    """What distinguishes the backup's cluster from this one."""
+    """Describe what distinguishes the backup's cluster from this one."""
     then, now = told.openshift, view.openshift
     if then.other_than(now):
         return f"{then}; {view.name} has the ID {now.cluster_id}"
@@ -153,15 +166,18 @@ def _cluster_of(told: Manifest, view: ClusterView) -> str:
 
 
 def _installed_again(view: ClusterView) -> str:
-    """Advice if the cluster ID is only remembered: the cluster may have been reinstalled under its name."""
+    """Return advice for when the cluster ID is only remembered from an earlier session.
+
+    The cluster may have been reinstalled under the same name since then.
+    """
     if not view.openshift_remembered:
         return ""
     path = path_of(state_directory(), view.name)
-    return f" If {view.name} was installed again since etcdtui last saw it, remove {path} and plan again."
+    return f" If {view.name} was reinstalled since etcdtui last saw it, remove {path} and plan again."
 
 
 def _distance(copy: BackupCopy, recovery: str) -> int:
-    """Rank of a copy: on this machine, on the recovery host, elsewhere."""
+    """Rank a copy: on this machine first, then on the recovery host, then anywhere else."""
     if copy.place.kind is LocationKind.HERE:
         return 0
     return 1 if copy.place.name == recovery else 2
@@ -178,21 +194,24 @@ class Candidate:
 
 
 def sizes_of(backup: Backup) -> tuple[int, int]:
-    """Sizes of snapshot and resources in bytes, as verified."""
+    """Return the verified sizes of the snapshot and the resources archive, in bytes."""
     told = backup.manifest
     resources = told.resources if told else None
     return (told.snapshot.size if told else 0), (resources.size if resources else 0)
 
 
 def near(backup: Backup) -> frozenset[str]:
-    """Hosts with a verified copy."""
+    """Return the names of the hosts that have a verified copy of the backup."""
     return frozenset(c.place.name for c in backup.copies if c.proven and c.place.kind is LocationKind.HOST)
 
 
 @dataclass(frozen=True, slots=True)
 class Hosts:
-    """The examined hosts: ``good`` can run the restore, best first; ``bad`` maps the others
-    to the reason, without a final dot."""
+    """Which hosts can run the restore.
+
+    ``suitable`` lists those that can, best first. ``unsuitable`` maps each of the others to the reason,
+    without a full stop.
+    """
 
     good: tuple[Candidate, ...]
     bad: Mapping[str, str]
@@ -213,7 +232,8 @@ def candidates(looked: Survey, backup: Backup, hosts: Iterable[HostView]) -> Hos
             good.append(found)
         else:
             bad[host.name] = found
-    newest, there = Hosts(tuple(good), bad).newest, near(backup)
+    newest = Hosts(tuple(good), bad).newest
+    there = near(backup)
 
     def rank(candidate: Candidate) -> tuple[bool, int, int, int, str]:
         survivor, facts = candidate.survivor, candidate.host.facts.value
@@ -229,38 +249,41 @@ def candidates(looked: Survey, backup: Backup, hosts: Iterable[HostView]) -> Hos
 
 
 def hosts_called(view: ClusterView, wanted: str | None) -> list[HostView]:
-    """The host with this name, or all without one. Raises NotAllowed for an unknown name."""
+    """Return the host with this name, or all hosts if no name is given.
+
+    Raises NotAllowed for an unknown name.
+    """
     hosts = [h for h in view.hosts if wanted is None or wanted in (h.name, h.node)]
     if not hosts:
         known = listed([h.name for h in view.hosts]) or "none"
         raise NotAllowed(
-            f"{wanted} is no host of {view.name}: known are {known}.",
-            "Name one of them.",
+            f"{wanted} is not a host of {view.name}. Known hosts: {known}.",
+            "Choose one of them.",
             code=Refusal.BAD_REQUEST,
         )
     return hosts
 
 
 def recovery_host(looked: Survey, backup: Backup, wanted: str | None) -> tuple[Candidate, tuple[str, ...]]:
-    """The recovery host, and the reasons for it. Raises NotAllowed."""
+    """Return the recovery host and the reasons for choosing it. Raises NotAllowed."""
     view = looked.view
     found = candidates(looked, backup, hosts_called(view, wanted))
     said = [f"{name}: {words}" for name, words in found.bad.items()]
     if not found.good:
         raise NotAllowed(
-            f"No restore can be run now. {'; '.join(said)}.",
+            f"No host can run the restore now. {'; '.join(said)}.",
             "Fix one of these, then plan again.",
             code=Refusal.NO_HOST,
         )
     first = found.good[0]
     passed = " · ".join(checks(first, found.newest, near(backup)))
-    script = f"Its cluster-restore.sh is that of OpenShift {first.script.does.way}."
+    script = f"Its cluster-restore.sh is from OpenShift {first.script.does.way}."
     return first, (f"{first.host.name}: {passed}", script, *(f"Not possible on {line}." for line in said))
 
 
 def assess(looked: Survey, host: HostView, sizes: tuple[int, int]) -> Candidate | str:
-    """A suitable host, or the reason against it, without a final dot."""
-    report = looked.reports.get(host.name, "it was not asked")
+    """Return the host as a candidate, or the reason why it is unsuitable, without a full stop."""
+    report = looked.reports.get(host.name, "it was not queried")
     if isinstance(report, str):
         return f"it cannot be checked: {report.rstrip('.')}"
     try:
@@ -272,7 +295,7 @@ def assess(looked: Survey, host: HostView, sizes: tuple[int, int]) -> Candidate 
 
 
 def fit(view: ClusterView, host: HostView, report: HostReport, sizes: tuple[int, int]) -> RestoreScript:
-    """The restore script of a suitable host. Raises NotAllowed."""
+    """Return the host's restore script. Raises NotAllowed if the host cannot run the restore."""
     script = recognise(host.name, report.script, report.tools)
     said = [*unfit(report, node_of(view, host)), *_space(report, sizes)]
     offset = _clock_off(view, host)
@@ -284,10 +307,16 @@ def fit(view: ClusterView, host: HostView, report: HostReport, sizes: tuple[int,
 
 
 def _clock_off(view: ClusterView, host: HostView) -> float | None:
-    """Seconds by which its clock is wrong; None if it is right. Where most other hosts agree with it, or none
-    tells, the clock of this machine may be the wrong one, on which a restore does not depend."""
+    """Return how many seconds the host's clock is wrong by, or None if it is correct.
+
+    If most other hosts agree with it, or none reports its time, it counts as correct: the wrong clock may be
+    this machine's, which a restore does not depend on.
+    """
     facts = host.facts.value
-    if facts is None or (offset := facts.clock_offset) is None or facts.shows_time(0.0, 0.0, CLOCK):
+    if facts is None:
+        return None
+    offset = facts.clock_offset
+    if offset is None or facts.shows_time(0.0, 0.0, CLOCK):
         return None
     told = (h.facts.value for h in view.hosts if h.name != host.name)
     others = [one for one in told if one and one.clock_offset is not None]
@@ -296,13 +325,16 @@ def _clock_off(view: ClusterView, host: HostView) -> float | None:
 
 
 def needs(report: HostReport, sizes: tuple[int, int]) -> Mapping[str, int]:
-    """Bytes needed at each place: data (the restored member), parent (the copy of the present data, the
-    script's snapshot, and data moved from another disk), folder (the backup's two files)."""
+    """Return the bytes needed at each location.
+
+    "data" holds the restored member. "parent" holds the copy of the current data, the script's snapshot, and
+    any data moved from another disk. "folder" holds the backup's two files.
+    """
     snapshot, resources = sizes
     data = report.data_size or 0
 
     def comes(what: str, bytes_: int) -> int:
-        """Bytes that a move needs: none within one disk."""
+        """Return the space that a move needs, which is none within one disk."""
         on, to = (report.disks.get(one, (0, ""))[1] for one in (what, "parent"))
         return bytes_ if on != to else 0
 
@@ -321,23 +353,23 @@ def _space(report: HostReport, sizes: tuple[int, int]) -> list[str]:
     free: dict[str, int] = {}
     for what, bytes_ in needs(report, sizes).items():
         if what not in report.disks:
-            return ["how much room its disks have is not known"]
+            return ["its free disk space is unknown"]
         left, device = report.disks[what]
         wanted[device] += bytes_
         free[device] = left
     return [
-        f"{size(free[device])} are free on its {device or 'disk'}, {size(wanted[device])} are needed"
+        f"its {device or 'disk'} has {size(free[device])} free but needs {size(wanted[device])}"
         for device in wanted
         if free[device] < wanted[device]
     ]
 
 
 def checks(first: Candidate, newest: Survivor | None, near: frozenset[str]) -> tuple[str, ...]:
-    """Passed checks and advantages of a suitable host, one or two words each."""
+    """List the checks that a suitable host passed, and its advantages, in a few words each."""
     survivor = first.survivor
     found = ["SSH ok", "restore script ok", "certificates ok", "disk ok"]
     if survivor is not None and survivor.running:
-        found.append("etcd answers")
+        found.append("etcd responds")
     if survivor is not None and survivor is newest:
         found.append("newest data")
     if first.host.name in near:
@@ -346,11 +378,13 @@ def checks(first: Candidate, newest: Survivor | None, near: frozenset[str]) -> t
 
 
 def what_is_lost(backup: Backup, looked: Survey) -> tuple[str, int]:
-    """What the restore would lose, and the highest revision ever seen. Revisions that only an unavailable
-    member had are counted separately from those in the newest data."""
+    """Return a description of what the restore would lose, and the highest revision ever seen.
+
+    Revisions that only an unavailable member had are counted separately from those in the newest data.
+    """
     view = looked.view
     when = time.strftime("%Y-%m-%d %H:%M", time.localtime(backup.taken or 0.0))
-    since = f"everything written since {when}" if backup.taken else "what came later"
+    since = f"everything written since {when}" if backup.taken else "everything written later"
     newest = best(looked.survivors)
     statuses = [e.status.value.revision for e in view.endpoints if e.status.value]
     has = newest.position.revision if newest and newest.position else 0
@@ -360,4 +394,4 @@ def what_is_lost(backup: Backup, looked: Survey) -> tuple[str, int]:
     if newest is None or not backup.revision < has < seen:
         return f"{in_revisions(seen - backup.revision)}: {since}", seen
     told = f"{in_revisions(has - backup.revision)} that {newest.name} has"
-    return f"{told}, and {grouped(seen - has)} more seen before: {since}", seen
+    return f"{told}, and {grouped(seen - has)} more seen earlier: {since}", seen

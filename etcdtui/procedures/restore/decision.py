@@ -1,4 +1,4 @@
-"""Decisions of a restore plan, as stored in its record, and values derived from them."""
+"""The parameters of a restore, as stored in its record, and values derived from them."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ from etcdtui.openshift import releases
 from etcdtui.openshift.paths import Layout
 
 QUORUM = "quorum-restore"
-"""Kind of the procedures with a QuorumDecision."""
+"""The kind of the procedures that have a QuorumDecision."""
 UNDOING = "restore-undone"
 
 PODS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 """Static pods in the documented stop order."""
 
 ANSWERS, MAY_ANSWER = "answers", "may answer"
-"""Keys of the acceptances for a cluster with quorum, and with unknown quorum."""
+"""The keys of the risks to accept when the cluster has quorum, and when that is unknown."""
 
 OTHERS = {"others": "as they are in the backup"}
 """The operator's overrides after a restore cannot be known in advance, so only the guard's is changed."""
@@ -29,10 +29,10 @@ OTHERS = {"others": "as they are in the backup"}
 
 @dataclass(frozen=True, slots=True)
 class Master:
-    """A control plane host. ``node``: its name in etcd and Kubernetes.
+    """A control plane host. ``node`` is its name in etcd and Kubernetes.
 
-    ``reached`` is False if it did not respond at planning time; it must then be powered off. ``disabled``:
-    folder to which its disable-etcd.sh moves the manifest of etcd, empty without that script.
+    ``reached`` is False if it did not respond at planning time; it must then be powered off. ``disabled`` is
+    the directory to which its disable-etcd.sh moves etcd's manifest, or empty if it lacks that script.
     """
 
     host: str
@@ -48,7 +48,7 @@ class Master:
 
     @property
     def disabled_manifest(self) -> str:
-        """The destination of etcd's manifest in disable-etcd.sh; empty without that script."""
+        """The path to which disable-etcd.sh moves etcd's manifest, or empty if the host lacks that script."""
         return f"{self.disabled}/etcd-pod.yaml" if self.disabled else ""
 
     def manifest(self, pod: str) -> str:
@@ -57,12 +57,14 @@ class Master:
 
 @dataclass(frozen=True, slots=True)
 class ChosenBackup:
-    """The backup to restore: facts of its manifest, and the location of the copy. ``host`` is empty for this
-    machine; ``directory`` contains the files."""
+    """The backup to restore: facts from its manifest, and the location of the copy.
+
+    ``host`` is empty for this machine. ``directory`` contains the files.
+    """
 
     stamp: str
     taken: float  # epoch seconds
-    when: str  # the time for people
+    when: str  # the same time, formatted for display
     revision: int
     live_keys: int
     version: str  # OpenShift version; empty if unknown
@@ -83,14 +85,17 @@ class ChosenBackup:
 
     @property
     def home(self) -> str:
-        """The name of its folder on this machine."""
+        """The name of the backup's directory on this machine."""
         return folder_name(self.stamp, self.origin)
 
 
 @dataclass(frozen=True, slots=True)
 class FreshBackup:
-    """The host of a fresh backup before anything is stopped. If ``host`` is empty none is possible, for the
-    reason ``why``; ``size`` is its database's, in bytes."""
+    """Where to take a fresh backup before anything is stopped.
+
+    If ``host`` is empty, no backup is possible, and ``why`` gives the reason. ``size`` is the size of the
+    host's database in bytes.
+    """
 
     host: str = ""
     size: int = 0
@@ -99,13 +104,14 @@ class FreshBackup:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RestoreTargets:
-    """Hosts and paths that every kind of restore decides.
+    """The hosts and paths that every kind of restore needs.
 
-    ``stamp`` is part of the names of moved files; ``moved_manifests`` and ``moved_data`` are the folders to
-    which cluster-restore.sh moves manifests and old data; ``lost`` describes what is lost;
-    ``highest_revision`` is the highest ever seen. ``etcd_only``: only etcd is stopped and restarted, as from
-    4.18 on. ``beside``: hosts whose old data is kept beside etcd's folder instead of inside it, as in older
-    records.
+    ``stamp`` is part of the names of moved files. ``moved_manifests`` and ``moved_data`` are the directories
+    to which cluster-restore.sh moves manifests and old data. ``lost`` describes the data that is lost.
+    ``highest_revision`` is the highest revision ever seen.
+
+    With ``etcd_only``, only etcd is stopped and restarted, as in OpenShift 4.18 and later. ``beside`` lists
+    the hosts whose old data is kept next to etcd's directory instead of inside it, as it is in older records.
     """
 
     cluster: str
@@ -119,7 +125,7 @@ class RestoreTargets:
     data_size: int
     highest_revision: int = 0
     accept: tuple[Acceptance, ...] = ()
-    api: bool = True  # whether rollouts can be requested and watched through it
+    api: bool = True  # whether the API can be used to request and watch rollouts
     guard: bool = False  # the quorum guard has to be turned off
     etcd_only: bool = False
     beside: tuple[str, ...] = ()
@@ -139,7 +145,10 @@ class RestoreTargets:
 
     @property
     def turns_guard_off(self) -> bool:
-        """One node has no guard. Older records of a restore of etcd alone wrongly lack ``guard``."""
+        """Whether the restore turns off the quorum guard.
+
+        A single node has no guard. Older records of an etcd-only restore wrongly lack ``guard``.
+        """
         return bool(self.others) if self.etcd_only else self.guard
 
     @property
@@ -149,23 +158,23 @@ class RestoreTargets:
 
     @property
     def file_left_in_data_dir(self) -> str:
-        """A file that must stay in the data folder, because the script moves it along; empty for none."""
+        """The file that must stay in the data directory, because the script moves it too; empty if none."""
         return "revision.json" if self.etcd_only else ""
 
     @property
     def safety_copy(self) -> str:
-        """On the recovery host: the copy of its present data, beside the data folder."""
+        """The path on the recovery host of the copy of its current data, next to the data directory."""
         layout = self.recovery.layout
         return f"{layout.at(layout.data)}-before-{self.stamp}"
 
     @property
     def copied_data(self) -> str:
-        """On the recovery host: the data of etcd within the safety copy."""
+        """The path on the recovery host of etcd's data inside the safety copy."""
         return f"{self.safety_copy}/member"
 
     @property
     def previous_data(self) -> str:
-        """On the recovery host: the location of its old data after the script."""
+        """The path on the recovery host of its old data once the script has run."""
         return f"{self.moved_data}/member"
 
     @property
@@ -174,7 +183,7 @@ class RestoreTargets:
 
     @property
     def what(self) -> str:
-        """The procedure in words."""
+        """How messages refer to the procedure."""
         return "the restore"
 
     @property
@@ -184,7 +193,10 @@ class RestoreTargets:
 
     @property
     def named(self) -> str:
-        """The cluster in titles and in what is typed. With --ssh it has the name of one of its hosts."""
+        """The cluster's name in titles and typed phrases.
+
+        With --ssh, the cluster is named after one of its hosts, so the word "cluster" is added.
+        """
         hosts = {master.host for master in (self.recovery, *self.others)}
         return f"cluster {self.cluster}" if self.cluster in hosts else self.cluster
 
@@ -194,51 +206,51 @@ class RestoreTargets:
         return self.named
 
     def manifest_aside(self, master: Master, pod: str) -> str:
-        """Beside the folder that the kubelet reads, on the same filesystem."""
+        """Return where a pod's manifest is moved: next to the kubelet's directory, on the same filesystem."""
         folder = posixpath.dirname(master.layout.at(master.layout.manifests))
         return f"{folder}/{pod}-pod.restore-{self.stamp}.yaml"
 
     def file_aside(self, path: str) -> str:
-        """The new location of any other file: beside it, so that it is renamed and never copied."""
+        """Return where any other file is moved: next to itself, so that it is renamed and never copied."""
         return f"{path}.restore-{self.stamp}"
 
     def stopped_manifest(self, pod: str) -> str:
-        """On the recovery host: the destination of a pod's manifest in cluster-restore.sh."""
+        """Return where cluster-restore.sh moves a pod's manifest on the recovery host."""
         return f"{self.moved_manifests}/{pod}-pod.yaml"
 
     def data_aside(self, master: Master) -> str:
-        """The new location of another host's data."""
+        """Return where the data of one of the other hosts is moved."""
         return master.layout.old_data(f"restore-{self.stamp}", within=master.host not in self.beside)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RestoreDecision(RestoreTargets):
-    """All decisions of a restore from a backup.
+    """The parameters of a restore from a backup.
 
-    ``bump``: the script is asked to raise the revision. ``raising``: text that says whether
-    it will be raised, empty in older records. ``ovn``: a releases.Ovn, the documented
+    With ``bump``, the script is asked to raise the revision. ``raising`` is the text that says whether it
+    will be raised; it is empty in older records. ``ovn`` is a releases.Ovn value that names the documented
     procedure for OVN-Kubernetes, or empty.
     """
 
     backup: ChosenBackup
     fresh: FreshBackup = FreshBackup()
-    newest: str = ""  # stamp of the newest backup in the recovery host's folder before the restore
+    newest: str = ""  # stamp of the newest backup on the recovery host before the restore
     stores: tuple[str, ...] = ()  # destinations of a new backup
     bump: bool = False
     raising: str = ""
     ovn: str = ""
-    counted: bool = True  # whether revisions tell what is lost
+    counted: bool = True  # whether the loss can be counted in revisions
 
     @property
     def fresh_folder(self) -> str:
-        """On the host of the fresh backup: its folder."""
+        """The directory of the fresh backup, on the host that takes it."""
         masters = (self.recovery, *self.others)
         layout = next((m for m in masters if m.host == self.fresh.host), self.recovery).layout
         return f"{layout.at(layout.backups)}/{PRE_RESTORE_PREFIX}{self.stamp}"
 
     @property
     def folder(self) -> str:
-        """On the recovery host: a folder with exactly the two files to restore."""
+        """The directory on the recovery host that holds exactly the two files to restore."""
         layout = self.recovery.layout
         return f"{layout.at(layout.backups)}/restore-{self.stamp}"
 
@@ -258,7 +270,7 @@ class RestoreDecision(RestoreTargets):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class QuorumDecision(RestoreTargets):
-    """All decisions of a quorum restore. ``revision`` is that of the survivor's data at planning time."""
+    """The parameters of a quorum restore. ``revision`` is that of the survivor's data at planning time."""
 
     revision: int
 
@@ -269,7 +281,7 @@ class QuorumDecision(RestoreTargets):
 
     @property
     def previous_data(self) -> str:
-        """etcd continues to write to its own data: the old state is in the copy."""
+        """The safety copy, because etcd keeps writing to the original data."""
         return self.copied_data
 
     @property

@@ -17,26 +17,26 @@ from etcdtui.text import age, clean
 
 
 def unfinished(runs: Iterable[RunRecord]) -> str:
-    """A sentence about an unfinished restore or undo; empty if there is none."""
+    """Return a sentence about an unfinished restore or undo, or "" if there is none."""
     for run in runs:
         if run.kind in KINDS and (run.alive or run.resumable or run.retriable):
-            return f"“{clean(run.title)}” was begun and is not finished."
+            return f"“{clean(run.title)}” was started and has not finished."
     return ""
 
 
 def refuse_second(runs: Iterable[RunRecord]) -> None:
-    """Raises NotAllowed while a restore is unfinished."""
+    """Raise NotAllowed while an earlier restore is unfinished."""
     begun = unfinished(runs)
     if begun:
         raise NotAllowed(
             begun,
-            "Go on with that one, put everything back, or abandon it with a reason.",
+            "Resume it, undo it, or abandon it with a reason.",
             code=Refusal.UNFINISHED_RUN,
         )
 
 
 def newest_to_undo(runs: Iterable[RunRecord]) -> RunRecord | None:
-    """The newest restore with moved files that was not undone."""
+    """Return the newest restore that moved files and has not been undone."""
     known = list(runs)
     undone = {_read_stamp(run) for run in known if run.kind == UNDOING and run.ending is Ending.DONE}
     restores = (run for run in known if run.kind in RESTORES)
@@ -44,7 +44,7 @@ def newest_to_undo(runs: Iterable[RunRecord]) -> RunRecord | None:
 
 
 def list_related(run: RunRecord, runs: Iterable[RunRecord]) -> list[RunRecord]:
-    """Those of ``runs`` that undo this restore, or that this undo belongs to."""
+    """Return the runs that undo this restore or, for an undo, that belong to the same restore."""
     if run.kind not in KINDS:
         return []
     others = (other for other in runs if other.kind in KINDS and other.id != run.id)
@@ -53,14 +53,20 @@ def list_related(run: RunRecord, runs: Iterable[RunRecord]) -> list[RunRecord]:
 
 
 def _read_stamp(run: RunRecord) -> str:
-    """The stamp names every file that a restore moves, so it ties an undo to its restore."""
+    """Return the run's stamp.
+
+    The stamp is in the name of every file that a restore moves, so it links an undo to its restore.
+    """
     decided = read_decision(run)
     return decided.stamp if decided else run.id
 
 
 def refuse_undone(restore: RunRecord, runs: Iterable[RunRecord], now: float) -> None:
-    """Raises NotAllowed if that restore was undone already, its undo is unfinished, or a later restore is not
-    undone, whose script has put other data where this one kept its own."""
+    """Raise NotAllowed unless the restore can be undone now.
+
+    It cannot if it was already undone, if its undo is unfinished, or if a later restore has not been undone.
+    The later restore's script has put other data where this one kept its own.
+    """
     known = list(runs)
     for run in known:
         if run.kind != UNDOING or _read_stamp(run) != _read_stamp(restore):
@@ -68,19 +74,19 @@ def refuse_undone(restore: RunRecord, runs: Iterable[RunRecord], now: float) -> 
         if run.ending is Ending.DONE:
             ago = age(now - run.last)
             raise NotAllowed(
-                f"That restore was put back {ago} ago: there is nothing left to be put back.",
+                f"That restore was undone {ago} ago, so there is nothing left to undo.",
                 code=Refusal.NOTHING_TO_DO,
             )
         if run.alive or run.resumable or run.retriable:
             raise NotAllowed(
-                f"“{clean(run.title)}” was begun and is not finished.",
-                "Go on with that one.",
+                f"“{clean(run.title)}” was started and has not finished.",
+                "Resume that run instead.",
                 code=Refusal.UNFINISHED_RUN,
             )
     newest = newest_to_undo(known)
     if newest is not None and newest.began > restore.began:
         raise NotAllowed(
-            f"“{clean(newest.title)}” came after it, and has to be undone first.",
+            f"“{clean(newest.title)}” ran later, and must be undone first.",
             f"{WriteKey.UNDO_RESTORE} reverts the newest one.",
             code=Refusal.UNFINISHED_RUN,
         )

@@ -1,7 +1,7 @@
-"""Warnings about other pods that OpenShift's scripts would wait for. Pure.
+"""Warnings about unrelated pods that OpenShift's scripts would wait for. No I/O.
 
-cluster-restore.sh, quorum-restore.sh and disable-etcd.sh find containers by name alone, and wait without
-limit until none runs.
+cluster-restore.sh, quorum-restore.sh and disable-etcd.sh find containers by name alone, and wait indefinitely
+until none is running.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ MAX_NAMED_PODS = 3
 
 
 def warn_about_foreign_pods(survey: Survey, decision: RestoreTargets) -> str:
-    """The warning for a plan; empty if no host that runs such a script has such a pod."""
+    """Return the warning for a plan, or "" if no host that runs one of the scripts has such a pod."""
     pods: list[str] = []
     for master in (decision.recovery, *(master for master in decision.reached if master.disabled)):
         report = survey.reports.get(master.host)
@@ -28,14 +28,14 @@ def warn_about_foreign_pods(survey: Survey, decision: RestoreTargets) -> str:
     if not pods:
         return ""
     return (
-        f"OpenShift's scripts will wait without limit for {name_pods(pods)}, whose containers are named "
+        f"OpenShift's scripts will wait indefinitely for {name_pods(pods)}, whose containers are named "
         "like the control plane's. Move such pods to other nodes first. If the API is down, you will have "
         "to stop those containers yourself while a script waits."
     )
 
 
 def name_pods(pods: Sequence[str]) -> str:
-    """For example "the pod a", or "the pods a, b, c and 2 more"."""
+    """Return a phrase such as "the pod a" or "the pods a, b, c and 2 more"."""
     names = list(pods[:MAX_NAMED_PODS])
     if len(pods) > MAX_NAMED_PODS:
         names.append(f"{len(pods) - MAX_NAMED_PODS} more")

@@ -22,7 +22,7 @@ from etcdtui.text import clean, listed
 ASK = 20.0  # seconds for one request to a host
 NO_MANIFEST = "there was no manifest to be moved."
 ANSWERS = frozenset({Fault.TLS, Fault.DROPPED, Fault.NO_LEADER, Fault.NO_QUORUM_READ, Fault.ODD})
-"""Faults that prove that something answers: it accepted the connection, or sent data."""
+"""Faults which show that something is listening: it accepted the connection, or sent data."""
 ELSEWHERE = frozenset({Fault.NOT_ASKED, Fault.NO_TOOLS, Fault.LOGIN, Fault.RIGHTS})
 """Faults of the querying host, not of the queried one."""
 
@@ -31,8 +31,11 @@ _STATE = script("restore/host_state")
 
 @dataclass(frozen=True, slots=True)
 class HostState:
-    """``manifests`` and ``aside`` are existing paths, ``running`` the names of the static pods' running
-    containers, ``seen`` the lines of crictl about them."""
+    """The files and containers on one host.
+
+    ``manifests`` and ``moved_manifests`` are the paths that exist. ``running_containers`` names the static
+    pods' running containers, and ``crictl_lines`` is crictl's output about them.
+    """
 
     data: bool
     data_aside: bool
@@ -42,15 +45,19 @@ class HostState:
     manifests: frozenset[str]
     aside: frozenset[str]
     running: tuple[str, ...]
-    runtime: bool  # whether the container runtime answered
+    runtime: bool
     seen: tuple[str, ...] = ()
-    apart: bool = False  # the data is on another filesystem than its destination, so a move would copy it
+    # The data is not on the same filesystem as its destination, so moving it would copy it.
+    apart: bool = False
     installer_running: bool = False  # the etcd operator's installer, which writes etcd's manifest
     containers: tuple[RunningContainer, ...] = ()  # of all pods
 
 
 def state_of(decided: RestoreTargets, master: Master, world: StepContext) -> HostState:
-    """Raises Unreachable and its subclasses; also for an incomplete answer."""
+    """Query the host for its state.
+
+    Raises Unreachable and its subclasses, including when the response is incomplete.
+    """
     layout = master.layout
     pairs = [word for p in PODS for word in (master.manifest(p), decided.manifest_aside(master, p))]
     if master == decided.recovery:  # pods stopped by its script
@@ -89,14 +96,14 @@ def state_of(decided: RestoreTargets, master: Master, world: StepContext) -> Hos
 
 
 def containers_of(decided: RestoreTargets, pod: str) -> tuple[str, ...]:
-    """Containers to wait for, as in the host's own script."""
+    """List the pod's containers to wait for, the same ones as in the host's own script."""
     if pod == "etcd":
         return tuple(name for name in decided.waiting_pods if name.startswith("etcd"))
     return tuple(name for name in decided.waiting_pods if name == pod)
 
 
 def in_crictl(state: HostState, names: Sequence[str]) -> str:
-    """The lines of crictl about these containers; empty if there are none."""
+    """Return crictl's lines about these containers, in parentheses, or "" if there are none."""
     lines = [" ".join(line.split()) for line in state.seen if set(line.split()) & set(names)]
     return f" (crictl: {clean('; '.join(lines), 300)})" if lines else ""
 
@@ -107,25 +114,28 @@ def right_host(master: Master) -> Check:
 
 @precheck(Refusal.CLUSTER_RUNS)
 def pod_stopped(world: StepContext, decided: RestoreTargets, master: Master, pod: str) -> CheckResult:
-    """The manifest is moved away and no container of the pod runs."""
+    """Check that the pod's manifest has been moved away and that none of its containers is running."""
     return _stopped(decided, master, pod, state_of(decided, master, world))
 
 
 def _stopped(decided: RestoreTargets, master: Master, pod: str, state: HostState) -> CheckResult:
     if master.manifest(pod) in state.manifests:
         aside = decided.manifest_aside(master, pod)
-        again = f", and {aside} too: somebody put it back. Move it out again" if aside in state.aside else ""
+        again = ""
+        if aside in state.aside:
+            again = f", and so is {aside}: someone put it back. Move it out again"
         return CheckResult(False, f"{master.manifest(pod)} is still on {master.host}{again}.")
     if not state.runtime:
         return CheckResult(
             False,
-            f"crictl on {master.host} does not respond: sudo systemctl start crio",
+            f"crictl on {master.host} is not responding. Run: sudo systemctl start crio",
             code=Refusal.STALE_DATA,
         )
     still = [name for name in containers_of(decided, pod) if name in state.running]
     if still:
-        verb = "runs" if len(still) == 1 else "run"
-        return CheckResult(False, f"On {master.host} {listed(still)} still {verb}{in_crictl(state, still)}.")
+        verb = "is" if len(still) == 1 else "are"
+        message = f"{listed(still)} {verb} still running on {master.host}{in_crictl(state, still)}."
+        return CheckResult(False, message)
     kept = decided.manifest_aside(master, pod)
     if pod == "etcd" and kept not in state.aside and master.disabled_manifest in state.aside:
         kept = master.disabled_manifest
@@ -138,7 +148,7 @@ def _stopped(decided: RestoreTargets, master: Master, pod: str, state: HostState
 
 @precheck(Refusal.CLUSTER_RUNS)
 def all_stopped(world: StepContext, decided: RestoreTargets) -> CheckResult:
-    """On every other reachable host the old cluster is stopped and its data moved away."""
+    """Check that the old cluster is stopped, and its data moved away, on all other reachable hosts."""
     for master in decided.reached:
         state = state_of(decided, master, world)  # one query, so that all facts are from the same moment
         stopped = [_stopped(decided, master, pod, state) for pod in decided.pods]
@@ -147,18 +157,19 @@ def all_stopped(world: StepContext, decided: RestoreTargets) -> CheckResult:
                 return verdict
     names = listed([m.host for m in decided.reached])
     return CheckResult(
-        True, f"On {names} nothing of etcd runs any more." if names else "There is no other host."
+        True, f"etcd is no longer running on {names}." if names else "There are no other hosts."
     )
 
 
 @precheck(Refusal.OWN_MOUNT)
 def one_mount(world: StepContext, decided: RestoreTargets, master: Master) -> CheckResult:
-    state, kept = state_of(decided, master, world), decided.data_aside(master)
+    state = state_of(decided, master, world)
+    kept = decided.data_aside(master)
     return check_rename(master.host, master.data, kept, apart=state.data and state.apart)
 
 
 def data_is_away(decided: RestoreTargets, master: Master) -> Check:
-    """The data is at its new location, or there is none."""
+    """Return a check that the data is at its new location, or that there is no data."""
     return lambda world: _set_aside(decided, master, state_of(decided, master, world))
 
 
@@ -167,58 +178,60 @@ def _set_aside(decided: RestoreTargets, master: Master, state: HostState) -> Che
     if state.data and state.data_aside:
         return CheckResult(
             False,
-            f"{kept} exists already, and {master.data} again: etcd was started once more on {master.host}. "
-            "Stop it there, move that folder elsewhere, then try again.",
+            f"Both {kept} and {master.data} exist, so etcd was started again on {master.host}. "
+            "Stop it there, move the new data directory elsewhere, then try again.",
         )
     if state.data:
         return CheckResult(False, f"{master.data} is still on {master.host}.")
     if state.data_aside:
         return CheckResult(True, f"The data of {master.host} is kept as {kept}.", {"paths": [kept]})
-    return CheckResult(True, f"There is no data of etcd on {master.host}.", {"no_data": True})
+    return CheckResult(True, f"There is no etcd data on {master.host}.", {"no_data": True})
 
 
 @precheck(Refusal.CLUSTER_RUNS)
 def silent(world: StepContext, decided: RestoreTargets, master: Master) -> CheckResult:
-    """A host that is supposed to be off does not answer, neither by SSH nor, as
-    far as that can be checked, its etcd."""
+    """Check that a host that should be off does not respond over SSH.
+
+    As far as it can be checked, its etcd must not respond either.
+    """
     try:
         world.runner(master.host).run(("true",), timeout=ASK)
     except Unreachable:
         pass
     except EtcdTuiError as exc:
         return CheckResult(
-            False, f"{master.host} is not off, it answers: {exc.message} Stop its etcd, then plan again."
+            False, f"{master.host} is not off; it responded: {exc.message} Stop its etcd, then plan again."
         )
     else:
-        return CheckResult(False, f"{master.host} answers by SSH again: it is not off. Plan again, with it.")
+        return CheckResult(False, f"{master.host} responds over SSH again. Plan again to include it.")
     view = world.view()
     endpoint = next((e for e in view.endpoints if e.url == master.client_url), None)
     if endpoint is not None and endpoint.status.current(view.now, endpoint.fresh) is not None:
         return CheckResult(
             False,
-            f"etcd on {master.host} answers: the host is not off. Power it off first, or it forms a "
-            "second cluster.",
+            f"etcd on {master.host} is responding, so the host is not off. Power it off first, or it will "
+            "form a second cluster.",
         )
     problem = endpoint.status.problem if endpoint is not None else None
     if problem is None or _of_the_asker(problem):
         return CheckResult(
             True,
-            f"{master.host} does not answer by SSH. Its etcd could not be checked: only you confirm that "
-            "it is off.",
+            f"{master.host} does not respond over SSH. Its etcd could not be checked, so only you can "
+            "confirm that it is off.",
         )
     if problem.fault in ANSWERS:
         return CheckResult(
             False,
-            f"Something answers at the client URL of {master.host}: {problem.message.rstrip('.')}. Power "
-            "the host off first, or it forms a second cluster.",
+            f"Something is responding at the client URL of {master.host}: {problem.message.rstrip('.')}. "
+            "Power the host off first, or it will form a second cluster.",
         )
     if problem.fault is Fault.REFUSED:
         return CheckResult(
             True,
-            f"{master.host} does not answer by SSH, and refuses connections to etcd. Only you confirm "
+            f"{master.host} does not respond over SSH, and refuses connections to etcd. Only you can confirm "
             "that it is off.",
         )
-    return CheckResult(True, f"Nothing of {master.host} answers.")
+    return CheckResult(True, f"Nothing on {master.host} responds.")
 
 
 def _of_the_asker(problem: Problem) -> bool:

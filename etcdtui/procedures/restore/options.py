@@ -1,4 +1,4 @@
-"""Choices for a restore: every backup and every host, with advantages or the reason against it. Pure."""
+"""The options for a restore: every backup and host, with its advantages or the reason against it. No I/O."""
 
 from __future__ import annotations
 
@@ -17,8 +17,11 @@ from etcdtui.procedures.restore.survey import Survey
 
 @dataclass(frozen=True, slots=True)
 class BackupOffer:
-    """A backup: ``refusal`` is the reason against it, ``accept`` the risks to accept. ``gap`` is its distance
-    to the newest known data."""
+    """A backup that the user can choose.
+
+    ``refusal`` is the reason against it, ``risks`` are the risks to accept, and ``gap`` is how far it is
+    behind the newest known data.
+    """
 
     backup: Backup
     gap: Gap
@@ -29,8 +32,10 @@ class BackupOffer:
 
 @dataclass(frozen=True, slots=True)
 class HostOffer:
-    """A possible recovery host. ``refusal`` is empty if it is suitable; ``checks``
-    are the passed ones, and advantages."""
+    """A possible recovery host.
+
+    ``refusal`` is empty if it is suitable. ``checks`` lists the checks that it passed and its advantages.
+    """
 
     name: str
     survivor: Survivor | None = None
@@ -41,7 +46,10 @@ class HostOffer:
 
 @dataclass(frozen=True, slots=True)
 class Offer:
-    """All choices, and the facts behind them. ``begun`` is a sentence about an earlier unfinished restore."""
+    """All options, and the facts behind them.
+
+    ``unfinished_message`` describes an earlier restore that has not finished.
+    """
 
     looked: Survey
     advice: Advice
@@ -54,7 +62,7 @@ class Offer:
 
 
 def offer(looked: Survey, begun: str = "") -> Offer:
-    """The choices from a survey; backups are sorted newest first."""
+    """Return the options that a survey allows, with the backups sorted newest first."""
     view = looked.view
     advice = advise(view, looked.survivors, view.known_backups, looked.quorum_hosts)
     try:
@@ -78,7 +86,7 @@ def _backup(looked: Survey, backup: Backup, gap: Gap, best: bool) -> BackupOffer
 
 
 def hosts(looked: Survey, backup: Backup) -> tuple[HostOffer, ...]:
-    """Every known host, the proposed one first."""
+    """Return an option for every known host, the proposed one first."""
     candidates = choose.candidates(looked, backup, looked.view.hosts)
     good = [
         HostOffer(

@@ -11,7 +11,7 @@ from etcdtui.procedures.engine.procedure import Step
 CHECK: Final = "Check hosts and scripts"
 STOP: Final = "Stop the control plane"
 BRING_UP: Final = "Bring up the API and the nodes"
-REDEPLOY: Final = "Redeploy, until all members have joined"
+REDEPLOY: Final = "Redeploy until all members have joined"
 VERIFY: Final = "Verify the cluster"
 
 

@@ -1,4 +1,4 @@
-"""Plan of a restore from a backup, by the host's own cluster-restore.sh."""
+"""Plans a restore from a backup, using the host's own cluster-restore.sh."""
 
 from __future__ import annotations
 
@@ -36,7 +36,10 @@ LayoutOf = Callable[[str], Layout]
 
 @dataclass(frozen=True, slots=True)
 class RestoreRequest:
-    """Restore ``backup``, a stamp (default: the newest verified one), on ``host`` (default: the best)."""
+    """A request to restore the backup with the stamp ``backup`` on ``host``.
+
+    The defaults are the newest verified backup and the best host.
+    """
 
     looked: Survey
     backup: str | None = None
@@ -66,11 +69,10 @@ def plan(
     host: str | None = None,
     stores: Sequence[str] = (),
 ) -> Procedure:
-    """Plan the restore of ``backup`` (a time stamp; None: the newest verified one) on ``host`` (None: the
-    best).
+    """Plan the restore of the backup with the time stamp ``backup`` on ``host``.
 
-    ``stamp`` is part of the names of moved files; the backup taken at the end is put into ``stores``. Changes
-    nothing. Raises NotAllowed.
+    The defaults are the newest verified backup and the best host. ``stamp`` becomes part of the names of
+    moved files. The backup taken at the end is uploaded to ``stores``. Changes nothing. Raises NotAllowed.
     """
     view = looked.view
     refuse_restoring(view, looked.pacemaker)
@@ -124,19 +126,19 @@ def plan(
 
 
 def make_warning(survey: Survey, decision: RestoreTargets, advice: Advice) -> str:
-    """The reasons against a restore. Other pods come first, because only the plan shows them."""
+    """Return the reasons against a restore. Unrelated pods come first, because only the plan shows them."""
     return f"{warn_about_foreign_pods(survey, decision)} {not_needed(advice)}".strip()
 
 
 def not_needed(advice: Advice) -> str:
-    """Why a restore is not recommended, and the alternative; empty if it is needed."""
+    """Return why a restore is not recommended and what to do instead, or "" if it is needed."""
     if advice.recommends_restore:
         return ""
     return " ".join((advice.reason, *(f"{way.title}." for way in advice.ways[:1])))
 
 
 def refuse_kept(view: ClusterView, pacemaker: bool) -> None:
-    """Raises NotAllowed if another controller manages etcd and would work against a restore."""
+    """Raise NotAllowed if another controller manages etcd and would work against a restore."""
     other = PACEMAKER if pacemaker else keeper(view)
     if other is not None:
         raise NotAllowed(
@@ -145,8 +147,12 @@ def refuse_kept(view: ClusterView, pacemaker: bool) -> None:
 
 
 def master_of(looked: Survey, host: HostView, layout_of: LayoutOf, *, disables: bool = False) -> Master:
-    """A host as recorded in a plan. ``disables``: etcd is stopped by its disable-etcd.sh, if it has one."""
-    view, host_report = looked.view, looked.reports.get(host.name, "")
+    """Return the host as it is recorded in a plan.
+
+    With ``use_disable_script``, etcd is stopped by the host's disable-etcd.sh, if it has one.
+    """
+    view = looked.view
+    host_report = looked.reports.get(host.name, "")
     reached = host.link.problem is None and host.link.at is not None
     return Master(
         host.name,
@@ -165,35 +171,35 @@ def _newest(host: HostView, layout: Layout) -> str:
 
 
 def refuse_restoring(view: ClusterView, pacemaker: bool) -> None:
-    """Raises NotAllowed if no restore of any kind can be planned."""
+    """Raise NotAllowed if no restore of any kind can be planned."""
     refuse_kept(view, pacemaker)
     said = needs_ssh(view)
     if said:  # a host would become unreachable once its API server stops
         raise NotAllowed(
             said,
-            "Make “ssh core@HOST” work for every control plane host, or plan it on a machine where it does. "
-            "What is here can be brought there: a backup is two files.",
+            "Make “ssh core@HOST” work for every control plane host, or plan the restore on a machine where "
+            "it does. You can copy a local backup there, since it is just two files.",
             code=Refusal.NEEDS_SSH,
         )
 
 
 def refuse_unnamed(looked: Survey) -> None:
-    """Raises NotAllowed if the host of a member is unknown."""
+    """Raise NotAllowed if the host of any member is unknown."""
     unnamed = [s.name for s in looked.survivors if not s.host]
     if unnamed:
         raise NotAllowed(
-            f"The host of {listed(unnamed)} is not known: etcd may run there and could not be stopped.",
-            "Name every control plane host in clusters.toml, also those that are gone.",
+            f"The host of {listed(unnamed)} is unknown, so any etcd running there could not be stopped.",
+            "List every control plane host in clusters.toml, including those that are gone.",
             code=Refusal.NO_HOST,
         )
 
 
 def refuse_unlisted(looked: Survey, host: HostView) -> None:
-    """Raises NotAllowed if the client URL of the recovery host's etcd is unknown."""
+    """Raise NotAllowed if the client URL of the recovery host's etcd is unknown."""
     if not client_url_of(looked.view, host):
         raise NotAllowed(
-            f"The client URL of etcd on {host.name} is not known: no member list names it.",
-            f"Give {host.name} the name or address of its member in clusters.toml, or take another host.",
+            f"The client URL of etcd on {host.name} is unknown, because it is in no member list.",
+            f"In clusters.toml, give {host.name} the name or address of its member, or choose another host.",
             code=Refusal.NO_HOST,
         )
 

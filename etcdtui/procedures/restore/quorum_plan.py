@@ -1,6 +1,6 @@
-"""Plan of a quorum restore: one member continues alone with its data, without a backup.
+"""Plans a quorum restore, in which one member continues alone with its own data, without a backup.
 
-By the host's own quorum-restore.sh, which came with OpenShift 4.18.
+It uses the host's own quorum-restore.sh, which was added in OpenShift 4.18.
 """
 
 from __future__ import annotations
@@ -38,19 +38,19 @@ from etcdtui.refusals import Refusal
 from etcdtui.text import grouped, listed
 
 KIND = QUORUM
-BEFORE = "It came with OpenShift 4.18."
+BEFORE = "A quorum restore needs OpenShift 4.18 or later."
 
 
 @dataclass(frozen=True, slots=True)
 class QuorumRequest:
-    """Restore from a survivor's data, without a backup: that of ``host``, by default the newest."""
+    """A request to restore from the surviving data on ``host`` (default: the newest), without a backup."""
 
     looked: Survey
     host: str | None = None
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
-        """Raises NotAllowed, also if there is a quorum, or no quorum-restore.sh."""
+        """Plan the restore. Raises NotAllowed, for example if there is quorum or no quorum-restore.sh."""
         refuse_second(context.runs())
         return plan(
             self.looked,
@@ -71,14 +71,14 @@ def plan(
     health = judge(view)
     if health.level is Level.UNKNOWN:
         raise NotAllowed(
-            f"It is not known whether {view.name} has quorum: {health.sentence} A quorum restore would "
+            f"It is unknown whether {view.name} has quorum: {health.sentence} A quorum restore would "
             "break it.",
-            "Make the unreachable control plane nodes reachable, or power them off.",
+            "Restore access to the unreachable control plane nodes, or power them off.",
             code=Refusal.STALE_DATA,
         )
     if health.level is not Level.NO_QUORUM:
         raise NotAllowed(
-            f"{view.name} has quorum: a quorum restore would bring nothing back. {health.sentence}",
+            f"{view.name} has quorum, so a quorum restore would not help. {health.sentence}",
             f"Replace a failed member ({WriteKey.REPLACE}). Restore a backup only to undo a deletion.",
             code=Refusal.NOTHING_TO_DO,
         )
@@ -118,7 +118,7 @@ def plan(
 
 
 def _recovery(looked: Survey, wanted: str | None) -> tuple[Candidate, tuple[str, ...]]:
-    """The recovery host, and the reasons for it. Raises NotAllowed."""
+    """Return the recovery host and the reasons for choosing it. Raises NotAllowed."""
     view = looked.view
     good: list[Candidate] = []
     bad: list[str] = []
@@ -133,8 +133,8 @@ def _recovery(looked: Survey, wanted: str | None) -> tuple[Candidate, tuple[str,
         bad.append(f"{host.name}: {result}")
     if not good:
         raise NotAllowed(
-            f"No quorum restore can be run now. {'; '.join(bad)}.",
-            f"{BEFORE} Start a stopped member for a quorum, or restore a backup.",
+            f"No host can run a quorum restore now. {'; '.join(bad)}.",
+            f"{BEFORE} Start a stopped member to regain quorum, or restore a backup.",
             code=Refusal.NO_HOST,
         )
     newest = best(c.survivor for c in good if c.survivor)
@@ -149,18 +149,18 @@ def _recovery(looked: Survey, wanted: str | None) -> tuple[Candidate, tuple[str,
 
 def _unfit(candidate: Candidate) -> str:
     if candidate.script.does.stops_all or not restores_quorum(candidate.report):
-        return "it has no quorum-restore.sh with its pod"
+        return "it lacks quorum-restore.sh or its pod manifest"
     if candidate.survivor is not None and candidate.survivor.cannot_start:
         return "etcd cannot start with its data"
     survivor = candidate.survivor
     if survivor is None or not survivor.usable:
         trouble = survivor.trouble.rstrip(".") if survivor else ""
-        return f"there is no data of this cluster to go on with{': ' + trouble if trouble else ''}"
+        return f"it has no usable data from this cluster{': ' + trouble if trouble else ''}"
     return ""
 
 
 def _lost(looked: Survey, survivor: Survivor) -> tuple[str, tuple[Acceptance, ...]]:
-    """What other members have in addition, or may have; with the risks to accept."""
+    """Describe the data that only other members have, or may have, and return the risks to accept."""
     losses: list[str] = []
     accept: list[Acceptance] = []
     newest = best(looked.survivors)
@@ -175,11 +175,11 @@ def _lost(looked: Survey, survivor: Survivor) -> tuple[str, tuple[Acceptance, ..
             )
     unknown = [s.name for s in rank(looked.survivors) if s.position is None and not (s.foreign or s.absent)]
     if unknown:
-        sentence = f"The data of {listed(unknown)} cannot be read: it may be newer."
+        sentence = f"The data of {listed(unknown)} cannot be read, and may be newer."
         losses.append(f"what only {listed(unknown)} may have")
         accept.append(
             Acceptance(
-                "unknown", "Accept the loss of unread data", sentence, f"go on without {listed(unknown)}"
+                "unknown", "Accept the loss of unreadable data", sentence, f"go on without {listed(unknown)}"
             )
         )
     return " and ".join(losses) or f"nothing: {survivor.name} has the newest data", tuple(accept)
@@ -190,5 +190,5 @@ def build(
 ) -> Procedure:
     recovery = decided.recovery.host
     title = f"Restore the quorum of {decided.named} on {recovery}"
-    basis = ("Data", f"that of {recovery}, revision {grouped(decided.revision)}")
+    basis = ("Data", f"from {recovery}, revision {grouped(decided.revision)}")
     return restoring(KIND, procedure_id, decided, title, basis, quorum_steps(decided), reasons)

@@ -1,7 +1,7 @@
-"""Whether a restore raises the revision, so that API clients list again. Pure.
+"""Decides whether a restore raises the revision, which makes API clients list again. No I/O.
 
-A script that does so on request starts a pod with two flags of etcd, and an etcd without these flags would
-never come up.
+A script that raises it on request starts a pod that passes two extra flags to etcd. An etcd without those
+flags would never start.
 """
 
 from __future__ import annotations
@@ -19,65 +19,72 @@ from etcdtui.text import clean, grouped
 
 VARIABLE: Final = "ETCD_ETCDCTL_RESTORE_ENABLE_BUMP"
 
-_AFTERWARDS: Final = "restart the clients that watch the API afterwards"
-_AGAIN: Final = "clients of the API list again by themselves"
+_AFTERWARDS: Final = "Afterwards, restart the clients that watch the API"
+_AGAIN: Final = "API clients will relist automatically"
 
 
 def etcd_version_of(view: ClusterView, backup: str) -> str:
-    """Version of the etcd in the restore pod: the oldest reported by any member, now or earlier, or by the
-    backup's manifest; empty if unknown."""
+    """Return the version of etcd in the restore pod, or "" if it is unknown.
+
+    This is the oldest version that any member has reported, or that the backup's manifest records.
+    """
     told = [e.status.value.version for e in view.endpoints if e.status.value]
     return _oldest(version for version in (*told, backup) if version)
 
 
 def _oldest(versions: Iterable[str]) -> str:
-    """An unreadable version counts as the oldest, because its features are unknown."""
+    """Return the oldest version. An unreadable one counts as oldest, because its features are unknown."""
     return min(versions, key=lambda version: parse(version) or (0, 0, 0), default="")
 
 
 def amount(bump: Bump, raft_index: int | None) -> int:
-    """Amount by which a restore raises the revision. A script that always does so takes 1.2 times the highest
-    raft index in the host's revision.json, if there is one."""
+    """Return the amount by which a restore raises the revision.
+
+    A script that always raises it uses 1.2 times the highest raft index in the host's revision.json, if that
+    file exists.
+    """
     return RAISE if bump is not Bump.ALWAYS or raft_index is None else raft_index * 6 // 5
 
 
 def raising(bump: Bump, host: str, version: str, raised: int, seen: int) -> tuple[bool, str]:
-    """Whether to ask the script of ``host`` to raise the revision, and a sentence about the result.
+    """Return whether to ask the host's script to raise the revision, and a sentence about the result.
 
-    ``version`` is that of the etcd it will start, empty if unknown; ``raised`` the revision after the raise,
-    and ``seen`` the highest ever seen, which an earlier restore may have raised.
+    ``etcd_version`` is that of the etcd which the script will start, or empty if unknown. ``bumped_revision``
+    is the revision after the bump. ``highest_revision`` is the highest ever seen, which an earlier restore
+    may have raised.
     """
-    script, able = f"The {RESTORE} of {host}", raises(version)
+    script = f"{RESTORE} on {host}"
+    able = raises(version)
     if bump is Bump.NEVER:
-        return False, f"{script} does not raise the revision: {_AFTERWARDS}."
+        return False, f"{script} does not raise the revision. {_AFTERWARDS}."
     if able is False:
         since = raises_since(version)
         return False, (
-            f"{script} cannot raise the revision: etcd {clean(version)} has no --bump-revision (from {since} "
-            f"on); {_AFTERWARDS}."
+            f"{script} cannot raise the revision: etcd {clean(version)} has no --bump-revision (added in "
+            f"{since}). {_AFTERWARDS}."
         )
     if seen >= raised:
         return False, (
             f"{script} does not raise the revision above {grouped(seen)}, which etcd reached after this "
-            f"backup; {_AFTERWARDS}."
+            f"backup. {_AFTERWARDS}."
         )
     if bump is Bump.ALWAYS:
-        return False, f"{script} raises the revision by itself: {_AGAIN}."
+        return False, f"{script} raises the revision by itself, so {_AGAIN}."
     if able is None:
         return False, (
-            f"{script} is not asked to raise the revision: which etcd it starts is not known, and one "
-            f"without --bump-revision would never come up; {_AFTERWARDS}."
+            f"{script} is not asked to raise the revision: its etcd version is unknown, and an etcd "
+            f"without --bump-revision would never start. {_AFTERWARDS}."
         )
-    return True, f"{script} is asked to raise the revision, which etcd {clean(version)} can: {_AGAIN}."
+    return True, f"{script} is asked to raise the revision, which etcd {clean(version)} supports. {_AGAIN}."
 
 
 def command(decided: RestoreDecision) -> tuple[str, ...]:
-    """The command that runs the script."""
+    """Return the command that runs cluster-restore.sh."""
     asked = ("env", f"{VARIABLE}=true") if decided.bump else ()
     return (*decided.recovery.layout.sudo, *asked, decided.script, decided.folder)
 
 
 def still_asked(decided: RestoreDecision, report: HostReport) -> bool:
-    """Whether the script still supports what the plan asks of it."""
+    """Return whether the script still supports what the plan asks of it."""
     does = parse_restore(report.script)
     return not decided.bump or (does is not None and does.bump is Bump.ON_REQUEST)

@@ -25,19 +25,22 @@ SCRIPT_STEP: Final = "restore"
 
 
 KNOWN = {
-    "This script must be run as root": "sudo did not make it root",
+    "This script must be run as root": "sudo did not run it as root",
     "required dependencies not found": "etcd's static pod was never installed on this host",
-    "Path to the directory containing backup files is required": "the folder with the backup is not there",
+    "Path to the directory containing backup files is required": "the backup directory does not exist",
     "Backup integrity verification failed": "the host's own check of the snapshot failed",
-    "is not empty, please review": "etcd's data folder holds other things, beside which nothing is restored",
-    "failed to create restore pod yaml": "neither the backup nor the host has the pod that restores",
+    "is not empty, please review": "etcd's data directory contains other files, which block the restore",
+    "failed to create restore pod yaml": "neither the backup nor the host has the restore pod's manifest",
 }
 
 
 @dataclass(frozen=True, slots=True)
 class ScriptProgress:
-    """The script's progress. ``waiting`` is the container whose end it waits for, ``seconds`` the duration,
-    from the printed dots. ``destroyed``: the old data is already moved away."""
+    """How far the script has got.
+
+    ``waiting_for`` is the container that it is waiting to see stop, and ``waited_seconds`` is how long it has
+    waited, counted from the dots that it prints.
+    """
 
     stopped: tuple[str, ...] = ()
     ended: tuple[str, ...] = ()
@@ -53,15 +56,15 @@ class ScriptProgress:
     def sentence(self) -> str:
         """The progress as a sentence."""
         if self.started:
-            return f"It has put back the manifests of {listed(self.started)}."
+            return f"It has moved the manifests of {listed(self.started)} back."
         if self.completed:
-            return "It has started the restore pod, and calls the restore completed."
+            return "It has started the restore pod, and reports that the restore is complete."
         if self.restoring:
             return "It has started the restore pod."
         if self.destroyed:
             return "It has moved the old data away."
         if self.waiting:
-            return f"It waits for the container {self.waiting} to stop, {self.seconds} s so far."
+            return f"It has waited {self.seconds} s for the container {self.waiting} to stop."
         if self.ended:
             return f"The containers {listed(self.ended)} have stopped."
         if self.stopped:
@@ -70,7 +73,7 @@ class ScriptProgress:
 
 
 def heard(output: str) -> ScriptProgress:
-    """Parse the whole output so far, or its end."""
+    """Parse the script's output so far, or the last part of it."""
     stopped: list[str] = []
     ended: list[str] = []
     started: list[str] = []
@@ -113,15 +116,15 @@ def heard(output: str) -> ScriptProgress:
 
 
 def ended(decided: RestoreTargets, script: str, status: int, said: str) -> str:
-    """The script's end and its cause: a known error, or the last line that is not progress."""
+    """Describe how the script exited and why: a known error, or its last line if that is not progress."""
     lines = [line for line in said.splitlines() if line.strip()]
     last = "" if not lines or _PROGRESS.match(lines[-1]) else clean(lines[-1], 200).rstrip(".")
     trouble = heard(said).trouble or last
     why = f": {trouble}" if trouble else ""
     if status < 0:
-        return f"{script} on {decided.recovery.host} is gone without an exit code{why}."
-    return f"{script} on {decided.recovery.host} ended with exit code {status}{why}."
+        return f"{script} on {decided.recovery.host} disappeared without an exit code{why}."
+    return f"{script} on {decided.recovery.host} exited with code {status}{why}."
 
 
 def advise_undo() -> str:
-    return f"To undo it: stop here, then {WriteKey.UNDO_RESTORE}."
+    return f"To undo it, stop here, then {WriteKey.UNDO_RESTORE}."

@@ -1,7 +1,7 @@
-"""Status of a running OpenShift script, with an alarm if a container takes unusually long to stop.
+"""Reports the status of a running OpenShift script, and warns if a container is unusually slow to stop.
 
-cluster-restore.sh, quorum-restore.sh and disable-etcd.sh wait without limit. The alarm names the running
-container, its crictl line, and the possible actions.
+cluster-restore.sh, quorum-restore.sh and disable-etcd.sh wait indefinitely. The warning names the running
+container, its crictl line, and what the user can do.
 """
 
 from __future__ import annotations
@@ -18,13 +18,13 @@ from etcdtui.procedures.restore.script_output import ScriptProgress, advise_undo
 from etcdtui.procedures.restore.steps.stop_hosts import WAYS_OUT, usual
 from etcdtui.text import age
 
-SILENT = 120.0  # seconds without output, except while waiting, that count as unusual
+SILENT = 120.0  # Longer silence is unusual, unless the script is waiting for a container.
 
 
 def watch(
     decided: RestoreTargets, master: Master | None = None, script: str = releases.RESTORE, back: str = ""
 ) -> Watch:
-    """Status of ``script`` on a host, by default the recovery host; ``back`` says how to undo it."""
+    """Return a function that reports the status of ``script`` on a host, by default the recovery host."""
     told_of = _Watched(decided, master or decided.recovery, script, back or advise_undo())
 
     def look(world: StepContext, output: str, quiet: float) -> JobStatus:
@@ -54,31 +54,35 @@ class _Watched:
 def _waiting(watched: _Watched, world: StepContext, progress: ScriptProgress, quiet: float) -> JobStatus:
     name, host = progress.waiting, watched.master.host
     # It prints a dot each second, unless crictl hangs.
-    waited, rule = max(float(progress.seconds), quiet), usual(name)
-    since = f"It waits for the container {name} to stop, {age(waited)} so far; usually up to {age(rule)}."
+    waited = max(float(progress.seconds), quiet)
+    rule = usual(name)
+    since = f"It has waited {age(waited)} for the container {name} to stop (usually up to {age(rule)})."
     if waited <= rule:
         return JobStatus(since)
     state = state_of(watched.decided, watched.master, world)
     foreign_pods = list_foreign_pods(state.containers, (name,))
     if foreign_pods and name not in state.running:
-        cause = f"The control plane's has stopped, but one of that name runs in {name_pods(foreign_pods)}."
+        cause = (
+            "The control plane's container has stopped, but one with the same name is running in "
+            f"{name_pods(foreign_pods)}."
+        )
         alarm = (
-            f"{watched.script} on {host} waits without limit for every container named {name}. {cause} "
+            f"{watched.script} on {host} waits indefinitely for every container named {name}. {cause} "
             "Move that workload to another node. If the API is down, stop its container on the host "
-            "yourself, again if the kubelet restarts it too quickly."
+            "yourself, and repeat that if the kubelet restarts it too quickly."
         )
         return JobStatus(f"{since} {cause}", alarm, f"foreign {name}")
     if not state.runtime:
-        seen = "crictl does not answer there"
+        seen = "crictl is not responding there"
     elif name in state.running:
-        seen = f"it still runs{in_crictl(state, (name,))}"
+        seen = f"it is still running{in_crictl(state, (name,))}"
     else:
-        seen = "crictl shows it no longer"
+        seen = "crictl no longer lists it"
     back = [path for path in state.manifests if path.endswith(f"/{_pod(name)}-pod.yaml")]
-    again = f" {back[0]} is back, so the kubelet starts it again: move it away." if back else ""
+    again = f" {back[0]} is back, so the kubelet keeps starting it. Move that file away." if back else ""
     alarm = (
-        f"{watched.script} on {host} has waited {age(waited)} for the container {name} to stop, usually it "
-        f"is up to {age(rule)}: {seen}.{again} {WAYS_OUT.format(host=host)}"
+        f"{watched.script} on {host} has waited {age(waited)} for the container {name} to stop (usually "
+        f"up to {age(rule)}): {seen}.{again} {WAYS_OUT.format(host=host)}"
     )
     return JobStatus(f"{since} {seen[0].upper()}{seen[1:]}.", alarm, name)
 

@@ -1,4 +1,4 @@
-"""Restore operations for the screen and the command line: survey, choices, changes made."""
+"""Restore operations for the dashboard and the command line: the survey, the options and the changes made."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from etcdtui.procedures.restore.survey import Survey
     from etcdtui.procedures.restore.survey_data import Hear
 
-PLACES = 20.0  # seconds for the lists of all locations
+PLACES = 20.0  # seconds to list the backups in all locations
 
 
 class RestoreOperations:
@@ -29,35 +29,44 @@ class RestoreOperations:
     _journal: ClusterJournal
 
     def look_for_restore(self, hear: Hear | None = None) -> Survey:
-        """Collect all facts for a restore; blocks up to a minute, changes nothing. ``hear`` receives the
-        progress, from any thread."""
+        """Collect all facts needed for a restore.
+
+        Blocks for up to a minute and changes nothing. ``on_progress`` may be called from any thread.
+        """
         from etcdtui.procedures.restore import survey
         from etcdtui.procedures.restore.survey_data import SurveyProgress, unheard
 
         tell = hear or unheard
-        tell(SurveyProgress("", "The backups of all places are being listed."))
+        tell(SurveyProgress("", "Listing the backups in all locations."))
         self._cluster.look_at_places(PLACES)
-        tell(SurveyProgress("", "The backups of all places are listed.", over=True))
+        tell(SurveyProgress("", "Listed the backups in all locations.", over=True))
         return survey.look(self._cluster, tell)
 
     def offer_restore(self, hear: Hear) -> Offer:
-        """The survey, the advice, and the choices. Blocks as ``look_for_restore``; raises JournalError."""
+        """Return the survey, the advice and the options. Blocks like ``survey_for_restore``.
+
+        Raises JournalError.
+        """
         from etcdtui.procedures.restore.earlier_runs import unfinished
         from etcdtui.procedures.restore.options import offer
 
         return offer(self.look_for_restore(hear), unfinished(self._runs()))
 
     def keep_restore_plan(self, cluster: str, text: str) -> Path:
-        """Save a plan in the state folder, readable only by its owner;
-        returns the path. Raises EtcdTuiError."""
+        """Save a plan in the state directory, readable only by its owner, and return its path.
+
+        Raises EtcdTuiError.
+        """
         from etcdtui.procedures.journal.report_files import keep
 
         stem = f"restore-of-{cluster}"
         return keep(self._state / "plans", stem, text, self._cluster.now(), what="plan", suffix="txt")
 
     def to_put_back(self, run_id: str = "") -> RunRecord | None:
-        """That run, or the newest restore that moved files and was not undone. Raises JournalError, and
-        NotAllowed if that restore may be of another cluster."""
+        """Return the run with that ID, or else the newest restore that moved files and was not undone.
+
+        Raises JournalError, and NotAllowed if that restore may belong to another cluster.
+        """
         from etcdtui.procedures.restore.earlier_runs import newest_to_undo
 
         if run_id:
@@ -75,8 +84,10 @@ class RestoreOperations:
         return newest
 
     def changed_by(self, run_id: str) -> Sequence[str]:
-        """The changes of that run with undo commands, line by line; empty if
-        it is no restore, or has no record."""
+        """Return the lines that describe the run's changes and how to undo them.
+
+        The result is empty if the run is not a restore, or has no record.
+        """
         from etcdtui.procedures.restore.change_report import lines
 
         try:

@@ -1,7 +1,7 @@
-"""The steps of a restore in order. To add one, write it in ``steps/`` and name it here.
+"""The order of a restore's steps. To add a step, write it in ``steps/`` and list it here.
 
-What it moves on a host it declares in ``changes``, by ``steps/moved_files``: the undo follows that. With
-``added_later`` a restore that was begun without the step resumes without it.
+A step declares what it moves on a host in ``changes``, using ``steps/moved_files``, and the undo follows
+those declarations. With ``added_later``, a restore that was started without the step resumes without it.
 """
 
 from __future__ import annotations
@@ -29,7 +29,10 @@ from etcdtui.procedures.restore.steps.stop_hosts import off_steps, stop_steps
 
 
 def restore_steps(procedure_id: str, decided: RestoreDecision) -> tuple[Step, ...]:
-    """The restore of a backup. Since OpenShift 4.18 only etcd is stopped, and redeployed by itself."""
+    """Return the steps that restore a backup.
+
+    Since OpenShift 4.18, only etcd is stopped and redeployed.
+    """
     new, recovery = decided.etcd_only, decided.recovery.host
     stop = etcd_only.stop(decided) if new else stop_steps(decided)
     back = etcd_only.back(decided) if new else back_steps(decided)
@@ -47,8 +50,8 @@ def restore_steps(procedure_id: str, decided: RestoreDecision) -> tuple[Step, ..
 
 
 def quorum_steps(decided: QuorumDecision) -> tuple[Step, ...]:
-    """The restore from the data of one member. Its script came with OpenShift 4.18."""
-    fits = as_planned(decided, (0, 0), "quorum-restore.sh, certificates and room", restores_quorum)
+    """Return the steps that restore from one member's data. The script was added in OpenShift 4.18."""
+    fits = as_planned(decided, (0, 0), "quorum-restore.sh, certificates and disk space", restores_quorum)
     phases = (
         in_phase(CHECK, check_step(decided, fits), *map(ask_to_accept, decided.accept)),
         in_phase(STOP, *off_steps(decided), make_wait_step(decided), *etcd_only.stop(decided)),
@@ -61,7 +64,7 @@ def quorum_steps(decided: QuorumDecision) -> tuple[Step, ...]:
 
 
 def steps_of(decided: RestoreTargets) -> tuple[Step, ...]:
-    """The steps of a restore of either kind, by its decisions alone."""
+    """Return the steps of a restore of either kind, from its decision alone."""
     if isinstance(decided, RestoreDecision):
         return restore_steps("", decided)
     assert isinstance(decided, QuorumDecision)
@@ -77,8 +80,8 @@ def restoring(
     steps: tuple[Step, ...],
     reasons: tuple[str, ...],
 ) -> Procedure:
-    """The procedure with these steps. ``basis``: what is restored, with its label."""
-    down = f"etcd and the API of {decided.cluster}, until {decided.recovery.host} answers"
+    """Return the procedure with these steps. ``source_row`` is the summary row that says what is restored."""
+    down = f"etcd and the API of {decided.cluster}, until {decided.recovery.host} responds"
     return reporting(
         Procedure(
             *(kind, procedure_id, decided.cluster, title, decided, steps, reasons),

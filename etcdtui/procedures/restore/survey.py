@@ -1,4 +1,4 @@
-"""Parallel survey of all hosts and their data before a restore is planned; changes nothing."""
+"""Surveys all hosts and their data in parallel before a restore is planned. Changes nothing."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ from etcdtui.procedures.restore.survey_data import (
 from etcdtui.remote.runner import Runner
 
 PATIENCE = 30.0  # seconds for all hosts together
-ASK = 20.0  # seconds for one
+ASK = 20.0  # seconds for one host
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,31 +45,37 @@ class Survey:
 
     @property
     def pacemaker(self) -> bool:
-        """Whether any host has it set up."""
+        """Whether Pacemaker is set up on any host."""
         return any(isinstance(r, HostReport) and runs_pacemaker(r) for r in self.reports.values())
 
     @property
     def quorum_hosts(self) -> frozenset[str]:
-        """Hosts with quorum-restore.sh."""
-        told = self.reports.items()
-        return frozenset(h for h, r in told if isinstance(r, HostReport) and restores_quorum(r))
+        """The hosts that have quorum-restore.sh."""
+        return frozenset(
+            host
+            for host, host_report in self.reports.items()
+            if isinstance(host_report, HostReport) and restores_quorum(host_report)
+        )
 
 
 def look(world: ClusterAccess, hear: Hear = unheard) -> Survey:
-    """Query every host in parallel. Blocks for half a minute at most, twice; ``hear``
-    receives the progress of each host."""
+    """Query every host in parallel.
+
+    Blocks for two rounds of at most half a minute each. ``on_progress`` receives the progress of each host.
+    """
     view, survivors = gather(world, PATIENCE, hear)
     reports: dict[str, HostReport | str] = {}
 
     def ask(host: HostView) -> None:
-        hear(SurveyProgress(host.name, "Its scripts, certificates and disks are being read."))
+        hear(SurveyProgress(host.name, "Reading its scripts, certificates and disks."))
         try:
             reports[host.name] = report(world, host)
         except EtcdTuiError as exc:
-            reports[host.name] = said = why_unread(host, exc)
+            said = why_unread(host, exc)
+            reports[host.name] = said
             hear(SurveyProgress(host.name, said, over=True, trouble=True))
         else:
-            hear(SurveyProgress(host.name, "Data, scripts, certificates and disks are known.", over=True))
+            hear(SurveyProgress(host.name, "Data, scripts, certificates and disks were read.", over=True))
 
     threads = [threading.Thread(target=ask, args=(host,), daemon=True) for host in view.hosts]
     for thread in threads:
@@ -77,12 +83,12 @@ def look(world: ClusterAccess, hear: Hear = unheard) -> Survey:
     end = time.monotonic() + PATIENCE
     for thread in threads:
         thread.join(max(0.0, end - time.monotonic()))
-    found = {host.name: reports.get(host.name, "it did not answer in time.") for host in view.hosts}
+    found = {host.name: reports.get(host.name, "it did not respond in time.") for host in view.hosts}
     return Survey(view, survivors, found)
 
 
 def report(world: ClusterAccess, host: HostView) -> HostReport:
-    """The report of one host. Raises the Runner's errors, and as ``parse_report``."""
+    """Return the report of one host. Raises the errors of the Runner and of ``parse_report``."""
     return ask_report(world.runner(host.name), world.layout_of(host.name), world.view(), host)
 
 
@@ -95,14 +101,14 @@ def ask_report(runner: Runner, layout: Layout, view: ClusterView, host: HostView
 
 
 def node_of(view: ClusterView, host: HostView) -> str:
-    """Its node name, as far as known."""
+    """Return the host's node name, or the best available guess."""
     member = member_of(view, host)
     told = host.facts.value.hostname if host.facts.value else ""
     return host.node or (member.name if member else "") or told or host.name
 
 
 def client_url_of(view: ClusterView, host: HostView) -> str:
-    """The client URL of its member; empty if unknown."""
+    """Return the client URL of the host's member, or "" if it is unknown."""
     member = member_of(view, host)
     return member.client_urls[0] if member and member.client_urls else ""
 

@@ -1,6 +1,6 @@
-"""Surviving etcd data on all control plane hosts, from running members and from disks.
+"""Finds the surviving etcd data on all control plane hosts, from running members and from disks.
 
-Nothing is stopped or copied. A host that does not answer in time is listed as unknown.
+Nothing is stopped or copied. A host that does not respond in time is listed as unknown.
 """
 
 from __future__ import annotations
@@ -28,8 +28,7 @@ PATIENCE = 30.0  # seconds for all hosts together
 
 @dataclass(frozen=True, slots=True)
 class SurveyProgress:
-    """Progress of the survey of one host, or, without one, of the backup
-    locations. ``over``: it is finished."""
+    """The progress of the survey of one host or, if ``host`` is empty, of the backup locations."""
 
     host: str
     sentence: str
@@ -38,27 +37,29 @@ class SurveyProgress:
 
 
 Hear = Callable[[SurveyProgress], None]
-"""Called from any thread, and perhaps after the survey's end."""
+"""May be called from any thread, even after the survey has finished."""
 
 
 def unheard(_: SurveyProgress) -> None:
-    """Ignores all progress."""
+    """Ignore all progress."""
 
 
 @dataclass(slots=True)
 class _Asked:
     host: HostView
     found: OnDisk | None = None
-    trouble: str = "It did not answer in time."
+    trouble: str = "It did not respond in time."
     absent: bool = False
-    unread: bool = True  # it may have intact data
+    unread: bool = True  # if its data could not be read
 
 
 def gather(
     world: ClusterAccess, patience: float = PATIENCE, hear: Hear = unheard
 ) -> tuple[ClusterView, tuple[Survivor, ...]]:
-    """A survivor for every host and every member, including unknown ones; and the view they were determined
-    from, so that the loss is computed from the same data."""
+    """Return a survivor for every host and every member, including unknown ones.
+
+    The view that they were determined from is returned too, so that the loss is computed from the same data.
+    """
     asked = [_Asked(host) for host in world.view().hosts]
     threads = [
         threading.Thread(target=_ask, args=(world, one, hear), name="survivor", daemon=True) for one in asked
@@ -66,7 +67,8 @@ def gather(
     for thread in threads:
         thread.start()
     end = time.monotonic() + patience
-    probes = diagnose_members(world, patience).probes  # a readable database is not enough to start
+    # Probe the members too, because a readable database does not mean that etcd can start.
+    probes = diagnose_members(world, patience).probes
     for thread in threads:
         thread.join(max(0.0, end - time.monotonic()))
     view = replace(world.view(), probes=probes)
@@ -79,13 +81,16 @@ def gather(
 
 def _ask(world: ClusterAccess, one: _Asked, hear: Hear) -> None:
     layout, name = world.layout_of(one.host.name), one.host.name
-    hear(SurveyProgress(name, "Its data is being read where it lies."))
+    hear(SurveyProgress(name, "Reading its data in place."))
     try:
         one.found = read_position(world.runner(one.host.name), layout.sudo, layout.at(layout.data))
     except NotFound as exc:
-        one.trouble, one.absent, one.unread = exc.message, True, False
+        one.trouble = exc.message
+        one.absent = True
+        one.unread = False
     except Damaged as exc:
-        one.trouble, one.unread = exc.message, False
+        one.trouble = exc.message
+        one.unread = False
     except EtcdTuiError as exc:
         one.trouble = why_unread(one.host, exc)
     found = one.found
@@ -94,7 +99,10 @@ def _ask(world: ClusterAccess, one: _Asked, hear: Hear) -> None:
 
 
 def why_unread(host: HostView, error: EtcdTuiError) -> str:
-    """Where neither SSH nor the API reaches a host, the last of the two failures alone would mislead."""
+    """Explain why a host could not be read.
+
+    If neither SSH nor the API reaches it, say so, because the last of the two errors alone would mislead.
+    """
     gone = host.link.problem is not None and not host.reach.whole
     return f"{host.name} is unreachable." if gone else error.message
 
@@ -112,17 +120,20 @@ def _survivor(view: ClusterView, listing: MemberList | None, asked: _Asked) -> S
     if status is not None and listing is not None and listing.cluster_id and status.cluster_id:
         foreign = foreign or status.cluster_id != listing.cluster_id
     seen = get_diagnosis(view, member.id) if member and status is None else None
+    written_at: float | None
+    if disk:
+        written_at = disk.written - (offset or 0.0)
+        size_bytes = disk.size
+    else:
+        written_at = endpoint.status.at if status and endpoint else None
+        size_bytes = status.db_size if status else 0
     return Survivor(
         name=member.label if member else host.node or host.name,
         host=host.name,
         running=status is not None,
         position=position,
-        written=disk.written - (offset or 0.0)
-        if disk
-        else endpoint.status.at
-        if status and endpoint
-        else None,
-        size=disk.size if disk else status.db_size if status else 0,
+        written=written_at,
+        size=size_bytes,
         counting=status.raft_term if status else None,
         foreign=foreign,
         trouble="" if position else asked.trouble,
@@ -133,7 +144,10 @@ def _survivor(view: ClusterView, listing: MemberList | None, asked: _Asked) -> S
 
 
 def _together(status: EndpointStatus | None, disk: Position | None) -> Position | None:
-    """A running member's status takes precedence; only its data on disk has the term."""
+    """Combine a running member's status with its data on disk.
+
+    The status takes precedence, but only the data on disk has the term.
+    """
     if status is None:
         return disk
     if disk is None:
@@ -148,7 +162,9 @@ def _together(status: EndpointStatus | None, disk: Position | None) -> Position 
 
 
 def member_of(view: ClusterView, host: HostView) -> Member | None:
-    """The member on a host: by name, else by address if that is unique among hosts and members."""
+    """Return the member on a host, found by name, or else by an address that is unique among hosts and
+    members.
+    """
     listing = view.members.value
     members = listing.members if listing else ()
     holders = (m for m in members if view.holds_name(m))
@@ -160,10 +176,10 @@ def member_of(view: ClusterView, host: HostView) -> Member | None:
 
 
 def _unhosted(view: ClusterView, listing: MemberList | None) -> tuple[Survivor, ...]:
-    """Members whose hosts are unknown."""
+    """Return a survivor for each member whose host is unknown."""
     hosted = {member.id for host in view.hosts if (member := member_of(view, host))}
     return tuple(
-        Survivor(member.label, "", trouble="Its host is not known by SSH: name it in clusters.toml.")
+        Survivor(member.label, "", trouble="Its SSH host is unknown. Add it to clusters.toml.")
         for member in (listing.members if listing else ())
         if member.id not in hosted
     )

@@ -1,4 +1,4 @@
-"""Restore advice and plan as lines of text, for the screen and the command line. Pure."""
+"""Formats restore advice and plans as lines of text, for the dashboard and the command line. No I/O."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import age, clean, counted
 
-WIDEST = 4000  # longest line, in characters
-BACKUPS = 5  # newest ones shown; the details have all
+WIDEST = 4000  # characters
+BACKUPS = 5  # the newest ones; the detailed view lists all
 
 
 class LineKind(StrEnum):
@@ -32,7 +32,7 @@ class LineKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class TextLine:
-    """One line with its indentation; foreign text is not cleaned yet."""
+    """One line with its indentation. Untrusted text in it has not been cleaned yet."""
 
     text: str = ""
     sort: LineKind = LineKind.SENTENCE
@@ -40,13 +40,15 @@ class TextLine:
 
     @property
     def line(self) -> str:
-        """The line for printing, with foreign text cleaned."""
+        """The indented line, with untrusted text cleaned."""
         return " " * self.indent + clean(self.text, WIDEST)
 
 
 def advice_lines(advice: Advice, *, details: bool = False) -> Iterator[TextLine]:
-    """The answer, alternatives, facts, and the loss for each backup. ``details``:
-    every member's data and every backup."""
+    """Yield the recommendation, the alternatives, the facts, and the loss for each backup.
+
+    With ``details``, list every member's data and every backup.
+    """
     yield TextLine(advice.answer, LineKind.WARNING)
     for way in advice.ways:
         yield TextLine(f"→ {way.sentence}", indent=2)
@@ -55,7 +57,7 @@ def advice_lines(advice: Advice, *, details: bool = False) -> Iterator[TextLine]
         yield TextLine(f"{label:<6} {fact}", indent=2)
     if details:
         yield TextLine()
-        yield TextLine("Data of the members, newest first", LineKind.HEADING)
+        yield TextLine("Member data, newest first", LineKind.HEADING)
         yield from (TextLine(line, indent=2) for line in advice.survivors)
     yield TextLine()
     yield TextLine("Backups", LineKind.HEADING)
@@ -66,7 +68,7 @@ def advice_lines(advice: Advice, *, details: bool = False) -> Iterator[TextLine]
 
 
 def plan_lines(made: Procedure) -> Iterator[TextLine]:
-    """The plan by phases."""
+    """Yield the plan, phase by phase."""
     yield TextLine(f"{made.title} (plan: nothing has run)", LineKind.HEADING)
     took = f"about {age(total(made))} in {counted(len(made.steps), 'step')}"
     for label, fact in (*made.summary, ("Time", took)):
@@ -78,7 +80,7 @@ def plan_lines(made: Procedure) -> Iterator[TextLine]:
 
 
 def step_lines(made: Procedure) -> Iterator[TextLine]:
-    """Every step with its reason and exact command, and the reasons of the plan."""
+    """Yield the plan's reasons, then every step with its reason and exact command."""
     yield from (TextLine(reason, indent=2) for reason in made.reasons)
     for number, step in enumerate(made.steps, 1):
         yield TextLine()
@@ -98,7 +100,7 @@ def refused_lines(refusal: NotAllowed) -> Iterator[TextLine]:
 
 
 def whole(made: Procedure, advice: Advice) -> Iterator[TextLine]:
-    """The advice, the plan and every step."""
+    """Yield the advice, the plan and every step."""
     yield from advice_lines(advice, details=True)
     yield TextLine()
     yield from plan_lines(made)
@@ -108,17 +110,20 @@ def whole(made: Procedure, advice: Advice) -> Iterator[TextLine]:
 
 
 def total(made: Procedure) -> float:
-    """Usual duration in seconds, without the user's part."""
+    """Return the usual duration in seconds, not counting time spent waiting for the user."""
     return sum(step.duration for step in made.steps)
 
 
 def typed(steps: Sequence[Step]) -> Sequence[Step]:
-    """The steps that require typing, in order."""
+    """Return the steps in which the user must type a phrase, in order."""
     return [step for step in steps if step.gate.kind is GateKind.PHRASE]
 
 
 def command(step: Step) -> str:
-    """The command as typed by hand; one of our scripts, which hosts do not have, by name and arguments."""
+    """Return the command as a user would type it.
+
+    etcdtui's own scripts are not installed on the hosts, so they are shown by name and arguments.
+    """
     words = list(step.argv)
     if "-c" in words and "\n" in words[words.index("-c") + 1]:
         name, *arguments = words[words.index("-c") + 2 :]

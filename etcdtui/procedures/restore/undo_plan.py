@@ -1,6 +1,6 @@
-"""Plan of an undo: moves the data and manifests from before a restore back on every host.
+"""Plans an undo, which moves the data and manifests from before a restore back on every host.
 
-Offered as long as they exist, whatever state the restore had reached.
+An undo is offered for as long as those files exist, however far the restore got.
 """
 
 from __future__ import annotations
@@ -31,14 +31,14 @@ from etcdtui.refusals import Refusal
 from etcdtui.text import clean, listed
 
 KIND = UNDOING
-PUT_BACK = "It is to be undone."  # why an unfinished restore is abandoned
-_WAIT = "Resume that run until its end is known, then undo it."
-_BESIDE = "Stop etcd there and remove the member, then plan this again."
+PUT_BACK = "It is being undone."  # recorded when an unfinished restore is abandoned for its undo
+_WAIT = "Resume that run until its result is known, then undo it."
+_BESIDE = "Stop etcd there and remove the member, then plan the undo again."
 
 
 @dataclass(frozen=True, slots=True)
 class UndoDecision:
-    """The undo, and the decision of the restore that it undoes: of one kind or the other."""
+    """The undo's parameters, and the decision of the restore or quorum restore that it undoes."""
 
     undo: Undo
     restore: RestoreDecision | None = None
@@ -46,7 +46,8 @@ class UndoDecision:
 
     @property
     def before(self) -> RestoreTargets:
-        if (before := self.restore or self.quorum) is None:
+        before = self.restore or self.quorum
+        if before is None:
             raise ValueError("it names no restore")
         return before
 
@@ -57,20 +58,24 @@ class UndoDecision:
 
 @dataclass(frozen=True, slots=True)
 class UndoRequest:
-    """Undo a restore. ``abandon``: abandon it first if it is unfinished, which may take some seconds."""
+    """A request to undo a restore.
+
+    With ``abandon``, an unfinished restore is abandoned first, which may take a few seconds.
+    """
 
     run_id: str
     abandon: bool = False
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
-        """Raises JournalError, NotAllowed."""
+        """Plan the undo. Raises JournalError or NotAllowed."""
         cluster, journal, now = context.cluster, context.journal, context.now
         run = journal.read(self.run_id)
         refuse_undone(run, context.runs(), now)
         abandons = self.abandon and (run.resumable or run.retriable)
         recorded_run = run
-        if abandons:  # plan as if it were abandoned: a refused plan must not abandon it
+        # Plan as if it were already abandoned, because a refused plan must not abandon it.
+        if abandons:
             entry = Entry(run.id, now, "abandoned", "", {"reason": PUT_BACK})
             recorded_run = replace(run, entries=(*run.entries, entry))
         made = plan(
@@ -81,7 +86,7 @@ class UndoRequest:
             runner_of=cluster.runner,
         )
         if abandons:
-            # Its lock stays until the undo takes it over: no other operator gets in between.
+            # The run keeps its lock until the undo takes it over, so that nobody else can get in between.
             journal.abandon(run.id, PUT_BACK, now)
         return made
 
@@ -94,31 +99,34 @@ def plan(
     view: ClusterView | None = None,
     runner_of: RunnerOf | None = None,
 ) -> Procedure:
-    """Plan the undo of ``run``, a restore that is done, stopped or interrupted. ``view`` is the present one;
-    with ``runner_of`` the hosts are checked for running jobs. Raises NotAllowed."""
+    """Plan the undo of ``run``, a restore that has finished, stopped or been interrupted.
+
+    ``view`` is the current view. With ``get_runner``, the hosts are checked for running jobs. Raises
+    NotAllowed.
+    """
     if run.kind not in RESTORES:
         raise NotAllowed(
-            f"“{clean(run.title)}” is no restore.",
+            f"“{clean(run.title)}” is not a restore.",
             "Choose a restore in the journal.",
             code=Refusal.BAD_REQUEST,
         )
     if run.alive:
         raise NotAllowed(
-            f"“{clean(run.title)}” is run by {clean(str(run.who))} right now.",
-            "End it first.",
+            f"“{clean(run.title)}” is being run by {clean(str(run.who))} right now.",
+            "Stop it first.",
             code=Refusal.BUSY,
         )
     if run.resumable or run.retriable:
         raise NotAllowed(
-            f"“{clean(run.title)}” is not finished, and holds the lock of the cluster.",
-            "Abandon it first, with that reason.",
+            f"“{clean(run.title)}” has not finished, and holds the cluster's lock.",
+            "Abandon it first, giving the undo as the reason.",
             code=Refusal.UNFINISHED_RUN,
         )
     decided: RestoreDecision | QuorumDecision = rebuild(run).decided
     steps, history = steps_of(decided), history_of(run.entries)
     if not _has_moved(steps, history):
         raise NotAllowed(
-            f"“{clean(run.title)}” has stopped and moved nothing: there is nothing to undo.",
+            f"“{clean(run.title)}” did not stop or move anything, so there is nothing to undo.",
             code=Refusal.NOTHING_TO_DO,
         )
     undo = _decide(run, decided, steps, history, stamp, view)
@@ -126,7 +134,7 @@ def plan(
     asked = any(one.step == SCRIPT_STEP for one in undo.open)
     if (script.announced or script.confirmed) and script.status is None and not asked:
         raise NotAllowed(
-            f"The script of “{clean(run.title)}” may still run on {decided.recovery.host}.",
+            f"The script of “{clean(run.title)}” may still be running on {decided.recovery.host}.",
             _WAIT,
             code=Refusal.BUSY,
         )
@@ -143,7 +151,7 @@ def plan(
 
 
 def _has_moved(steps: Sequence[Step], history: RunHistory) -> bool:
-    """Whether a step that moves files was begun."""
+    """Return whether any step that moves files was started."""
     begun = (step for step in steps if history.of(step.key).begun)
     return any(change.path for step in begun for change in step.changes or ())
 
@@ -158,7 +166,7 @@ def _decide(
 ) -> Undo:
     masters = stopped_hosts(decided)
     began = [entry.at for entry in run.entries if entry.step == SCRIPT_STEP and entry.kind == "command"]
-    # The present data of a host that had none when it was stopped is the restored cluster's.
+    # If a host had no data when it was stopped, any data on it now belongs to the restored cluster.
     done = (step for step in steps if history.of(step.key).state is StepState.DONE)
     bare = {step.host for step in done if history.of(step.key).facts.get("no_data") is True}
     return Undo(
@@ -174,8 +182,8 @@ def _decide(
 def build(procedure_id: str, cluster: str, decided: UndoDecision) -> Procedure:
     before, undo = decided.before, decided.undo
     reasons = (
-        "What the restore made is moved away, not deleted.",
-        "Files that the script unpacked for the static pods stay: they are of the same release.",
+        "Files that the restore created are moved away, not deleted.",
+        "Files that the script unpacked for the static pods are kept, as they are from the same release.",
     )
     summary = (
         ("Hosts", listed([m.host for m in stopped_hosts(before)])),

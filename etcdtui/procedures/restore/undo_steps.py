@@ -1,7 +1,7 @@
-"""Steps of an undo: every host is stopped, then all that the restore moved returns to its place.
+"""The steps of an undo: stop every host, then move back everything that the restore moved.
 
-What that is, the restore's own steps declare (``Change.path``). Nothing is deleted: files that the restore
-made are moved away first.
+The restore's own steps declare what they moved (``Change.path``). Nothing is deleted: files that the restore
+created are moved away first.
 """
 
 from __future__ import annotations
@@ -38,20 +38,21 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.refusals import Refusal
 from etcdtui.text import age, clean, listed
 
-MAKES_ROOM = "The old data returns to its place."
+MAKES_ROOM = "This makes way for the old data."
 BACK_WITHIN = 900.0  # seconds for etcd to regain its quorum, and its operator its lease
 
 Places = Mapping[tuple[str, str], tuple[str, ...]]
-"""Host and original path -> where the file may be, the most likely place first."""
+"""Maps a host and an original path to where the file may be now, the most likely location first."""
 
 
 @dataclass(frozen=True, slots=True)
 class Undo:
-    """Facts for an undo, besides the restore's decisions.
+    """What an undo needs to know besides the restore's decision.
 
-    ``stamp``: part of the names of newly moved files. ``ran``: its script started, at ``since`` in epoch
-    seconds. ``open``: its jobs without a recorded end. ``bare``: hosts that had no etcd data before.
-    ``beside``: as in RestoreTargets, None in older records.
+    ``stamp`` becomes part of the names of newly moved files. ``ran`` is whether the restore's script started,
+    and ``since`` when, in epoch seconds. ``open`` lists the restore's jobs without a recorded end, and
+    ``bare`` the hosts that had no etcd data before it. ``beside`` is as in RestoreTargets, or None in older
+    records.
     """
 
     stamp: str
@@ -63,12 +64,12 @@ class Undo:
 
 
 def stopped_hosts(before: RestoreTargets) -> tuple[Master, ...]:
-    """The hosts that are stopped and get their old data back."""
+    """Return the hosts that are stopped and get their old data back."""
     return (*before.reached, before.recovery)
 
 
 def undo_steps(before: RestoreTargets, undo: Undo) -> tuple[Step, ...]:
-    """``before`` holds the restore's decisions."""
+    """Return the steps that undo ``restore``."""
     # The recovery host is stopped in the same way as the others.
     masters, places = stopped_hosts(before), _places(before, undo)
     now = replace(before, stamp=undo.stamp, others=masters, beside=undo.beside or ())
@@ -95,7 +96,7 @@ def _places(before: RestoreTargets, undo: Undo) -> Places:
     found: dict[tuple[str, str], tuple[str, ...]] = {}
     for step in steps_of(before):
         if step.key == SCRIPT_STEP and not undo.ran:
-            continue  # its folders may hold files of an earlier restore
+            continue  # its directories may hold files from an earlier restore
         for change in step.changes or ():
             if change.path:
                 at = (change.host, change.path)
@@ -106,7 +107,7 @@ def _places(before: RestoreTargets, undo: Undo) -> Places:
 def _begin(before: RestoreTargets, undo: Undo, places: Places) -> Step:
     step = begin(
         f"Confirm stopping {before.named}",
-        "Old data can return only where etcd is stopped.",
+        "The old data can be moved back only while etcd is stopped.",
         _gate(before, undo),
     )
     return replace(
@@ -121,7 +122,7 @@ def _begin(before: RestoreTargets, undo: Undo, places: Places) -> Step:
 
 
 def _gate(before: RestoreTargets, undo: Undo, now: float = 0.0) -> Gate:
-    """``now`` is 0 if the plan is only shown."""
+    """Return the gate that confirms the undo. ``now`` is 0 if the plan is only being shown."""
     phrase = f"put {before.named} back"
     hosts = listed([m.host for m in stopped_hosts(before)])
     ago = f", which was run {age(now - undo.since)} ago" if undo.since and now else ""
@@ -135,7 +136,10 @@ def _gate(before: RestoreTargets, undo: Undo, now: float = 0.0) -> Gate:
 
 
 def no_second_cluster(before: RestoreTargets, undo: Undo, view: ClusterView) -> CheckResult:
-    """No member of the restored cluster is on a host that keeps its data: it would form a second cluster."""
+    """Check that the restored cluster has no member on a host that the undo does not stop.
+
+    Such a member would keep its data and form a second cluster.
+    """
     listing = view.members
     if not undo.ran or listing.value is None or (listing.at or 0.0) <= undo.since:
         return CheckResult(True, "No other member is known.")
@@ -149,13 +153,16 @@ def no_second_cluster(before: RestoreTargets, undo: Undo, view: ClusterView) -> 
     )
     return CheckResult(
         False,
-        f"{names} {are} of the restored cluster on {hosts} that the restore did not stop: {they} would form "
-        "a second cluster.",
+        f"{names} {are} of the restored cluster on {hosts} that the restore did not stop, so {they} would "
+        "form a second cluster.",
     )
 
 
 def _is_on(member: Member, master: Master) -> bool:
-    """OpenShift names a member after its node; a member that never started has only its URL."""
+    """Return whether the member runs on the node.
+
+    OpenShift names a member after its node, but a member that never started has only its URL.
+    """
     if any(same_machine(member.name, name) for name in (master.node, master.host)):
         return True
     at = urlsplit(master.client_url).hostname
@@ -163,7 +170,10 @@ def _is_on(member: Member, master: Master) -> bool:
 
 
 def _files_back(now: RestoreTargets, masters: tuple[Master, ...], places: Places) -> Iterator[Step]:
-    """All that is neither data nor a manifest. It returns first, while nothing runs that could use it."""
+    """Yield a step for each moved file that is neither data nor a manifest.
+
+    These files are moved back first, while nothing that could use them is running.
+    """
     for master in masters:
         own = {master.data, *map(master.manifest, now.pods)}
         for (host, path), kept in places.items():
@@ -172,14 +182,17 @@ def _files_back(now: RestoreTargets, masters: tuple[Master, ...], places: Places
 
 
 def _kept(master: Master, undo: Undo, places: Places) -> tuple[str, ...]:
-    """Where the data from before the restore may be."""
+    """Return where the data from before the restore may be."""
     found = places.get((master.host, master.data), ())
     return found if undo.beside is not None else found[:1]  # older records know only the first
 
 
 @precheck(Refusal.DATA_MISSING)
 def _still_kept(world: StepContext, before: RestoreTargets, undo: Undo, places: Places) -> CheckResult:
-    """The old data exists on every host. It may be deleted by now, as the end of a restore advises."""
+    """Check that the old data exists on every host.
+
+    It may have been deleted by now, as the end of a restore advises.
+    """
     for master in stopped_hosts(before):
         # Before the script runs, data that was not moved yet is the old data.
         there = (*_kept(master, undo, places), *(() if undo.ran else (master.data,)))
@@ -187,22 +200,22 @@ def _still_kept(world: StepContext, before: RestoreTargets, undo: Undo, places: 
             continue
         return CheckResult(
             False,
-            f"The old data of {master.host} is gone: {listed(there)} is not there. Nothing is stopped. "
-            f"Put it back there, or restore a backup: {WriteKey.RESTORE}.",
+            f"The old data of {master.host} is gone: nothing was found at {listed(there)}. Nothing was "
+            f"stopped. Move it back there, or restore a backup: {WriteKey.RESTORE}.",
         )
-    return CheckResult(True, "The old data of every host is there.")
+    return CheckResult(True, "Every host still has its old data.")
 
 
 @precheck(Refusal.STATE_CHANGED)
 def _unmade(world: StepContext, master: Master, kept: tuple[str, ...]) -> CheckResult:
-    """No new data was made since: a rollout may start etcd again after it was stopped."""
+    """Check that no new data has appeared, because a rollout may start etcd again after it was stopped."""
     old = found_at(master, (master.data,), world) and found_at(master, kept, world)
     if not old:
         return CheckResult(True, f"Nothing on {master.host} is in the way of its old data.")
     return CheckResult(
         False,
-        f"{master.data} is on {master.host} again, while its old data is {old}: etcd was started once "
-        f"more. Move {master.data} away, then try again.",
+        f"{master.data} exists on {master.host} although its old data is still in {old}, so etcd was started "
+        f"again. Move {master.data} away, then try again.",
     )
 
 
@@ -210,9 +223,10 @@ def _data_back(
     before: RestoreTargets, now: RestoreTargets, master: Master, undo: Undo, places: Places
 ) -> Step:
     old = _kept(master, undo, places)
-    # The script starts only after the others' data is moved away: any newer data there is not theirs.
+    # The script starts only after the other hosts' data is moved away, so newer data there is not their old
+    # data.
     stayed = not undo.ran or master == before.recovery
-    # The safety copy remains where the data itself returns.
+    # The safety copy is left out, because it remains after the data itself is moved back.
     moved = tuple(place for place in old if place != before.copied_data) or old
     unmade, whole = _unmade(master, moved), exists_whole(master, master.data)
 
@@ -222,8 +236,8 @@ def _data_back(
 
     step = put_back(
         f"data {master.host}",
-        f"Put back the data of {master.host}",
-        "With it the member is the one from before the restore.",
+        f"Move back the data of {master.host}",
+        "With this data, it is the same member as before the restore.",
         master,
         master.data,
         (*old, *((now.data_aside(master),) if stayed else ())),
@@ -249,7 +263,7 @@ def _manifest_back(now: RestoreTargets, master: Master, pod: str, undo: Undo, pl
     return put_back(
         f"manifest {pod} {master.host}",
         f"Start {pod} on {master.host}",
-        "The kubelet starts a pod whose manifest returns.",
+        "The kubelet starts the pod when its manifest is back.",
         master,
         manifest,
         (*places.get((master.host, manifest), ()), now.manifest_aside(master, pod)),
@@ -258,25 +272,30 @@ def _manifest_back(now: RestoreTargets, master: Master, pod: str, undo: Undo, pl
 
 
 def _check_operator_idle(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
-    """An old cluster with a failed member or node returns with it, and cannot settle."""
+    """Check that the etcd operator has settled.
+
+    An old cluster that had a failed member or node still has it and cannot settle, so it passes.
+    """
     view = context.view()
     facts = view.api.current(view.now, FRESH_API)
     had_failed = judge(view).level is not Level.HEALTHY or (facts and describe_dead_target(view, facts))
     if had_failed:
-        return CheckResult(True, "The etcd operator works again.")
+        return CheckResult(True, "The etcd operator is working again.")
     return check_settled(context, resource)
 
 
 def quorum_step(before: RestoreTargets, bare: tuple[str, ...] = (), *, ran: bool = False) -> Step:
-    """Wait for the old cluster: for its quorum only if it had one, which the restore then asked to accept.
+    """Return the step that waits for the old cluster.
 
-    ``ran``: there was a restored cluster, which clients may still watch.
+    It waits for quorum only if the cluster had it, in which case the user had to accept that risk for the
+    restore. ``script_ran`` means that there was a restored cluster, which clients may still be watching.
     """
     had = any(ack.key == ANSWERS for ack in before.accept)
     masters = [m for m in stopped_hosts(before) if m.host not in bare]
     names = listed([m.host for m in masters])
     # Where the old cluster had no quorum, its API may be broken in other ways too.
-    has_operator, wait = before.api and had, OperatorWait(_check_operator_idle, steady=True)
+    has_operator = before.api and had
+    wait = OperatorWait(_check_operator_idle, steady=True)
 
     def back(world: StepContext, sentence: str, *first: str) -> CheckResult:
         if not ran:
@@ -296,12 +315,12 @@ def quorum_step(before: RestoreTargets, bare: tuple[str, ...] = (), *, ran: bool
         for master in masters:
             state = state_of(before, master, world)
             if not state.data or "etcd" not in state.running:
-                return CheckResult(False, f"etcd on {master.host} does not run yet.")
+                return CheckResult(False, f"etcd on {master.host} is not running yet.")
         return back(
             world,
-            f"etcd runs on {names} with its old data: {before.cluster} is as it was before the restore. It "
-            "has no quorum, as before.",
-            f"Bring back the quorum first: {WriteKey.RESTORE} shows how",
+            f"etcd is running on {names} with its old data. {before.cluster} is as it was before the "
+            "restore, still without quorum.",
+            f"Restore quorum first: {WriteKey.RESTORE} shows how",
         )
 
     without = (

@@ -1,4 +1,4 @@
-"""Steps after the script: etcd answers as a single member, the API returns, kubelets are restarted."""
+"""The steps after the script: wait for etcd as a single member, wait for the API, restart the kubelets."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def back_steps(decided: RestoreDecision) -> tuple[Step, ...]:
         etcd_step(decided),
         keys_step(decided),
         started_step(decided),
-        api_step(decided, "The API server takes some minutes to start."),
+        api_step(decided, "The API server takes a few minutes to start."),
         *(_kubelet(master) for master in (decided.recovery, *decided.reached)),
         *node_steps(decided),
     )
@@ -47,7 +47,7 @@ def etcd_step(decided: RestoreDecision) -> Step:
             usual_seconds=60.0,
             alternatives=f"Keep waiting, or read its log on {host} (sudo crictl ps -a {ETCD_POD_FILTER}, "
             "sudo crictl logs ID). "
-            f"To undo the restore: stop here, then {WriteKey.UNDO_RESTORE}.",
+            f"To undo the restore, stop here, then {WriteKey.UNDO_RESTORE}.",
         ),
         estimate=60.0,
         skippable=False,
@@ -81,28 +81,28 @@ def _api_back(world: StepContext, decided: RestoreTargets) -> CheckResult:
     if "kube-apiserver" in decided.pods and "kube-apiserver" not in state.running:
         lacks = "kube-apiserver" in unstarted(decided, state)
         why = f": there is no {decided.recovery.manifest('kube-apiserver')}" if lacks else " yet"
-        return CheckResult(False, f"kube-apiserver on {host} does not run{why}.")
+        return CheckResult(False, f"kube-apiserver is not running on {host}{why}.")
     if not decided.api:
         return _ready(decided.recovery, world)
     nodes = world.objects().get_list(NODES)
-    return CheckResult(True, f"The API answers, and knows {len(nodes)} nodes.")
+    return CheckResult(True, f"The API is responding and lists {len(nodes)} nodes.")
 
 
 def _ready(master: Master, world: StepContext) -> CheckResult:
-    """A running container does not yet mean that the API server answers."""
+    """Check the API server's readiness, because a running container does not mean that it responds yet."""
     done = world.runner(master.host).run(ready_script(master.layout), timeout=ASK)
     ready, reason = parse_ready(done.status, done.out())
     if ready is None:
         return CheckResult(
             True,
-            f"The API server of {master.host} could not be checked: the host has no oc or no "
+            f"The API server on {master.host} could not be checked, because the host lacks oc or "
             "localhost.kubeconfig. Check it there: curl -k https://localhost:6443/readyz",
         )
     if not ready:
         return CheckResult(
-            False, f"The API server of {master.host} is not ready yet: {reason or 'it says nothing'}."
+            False, f"The API server on {master.host} is not ready yet: {reason or 'no reason given'}."
         )
-    return CheckResult(True, f"The API server of {master.host} is ready.")
+    return CheckResult(True, f"The API server on {master.host} is ready.")
 
 
 def _kubelet(master: Master) -> Step:
@@ -121,14 +121,14 @@ def _kubelet(master: Master) -> Step:
     def restart(world: StepContext, report: Reporter) -> CheckResult:
         done = world.runner(master.host).run(argv, timeout=RESTART)
         if not done.ok:
-            return CheckResult(False, f"The kubelet of {master.host} does not restart: {done.reason}.")
+            return CheckResult(False, f"The kubelet on {master.host} failed to restart: {done.reason}.")
         return active(world)
 
-    # A second restart does no harm, so an interrupted run repeats it without a question.
+    # A second restart is harmless, so a resumed run repeats it without asking.
     return Step(
         key=f"kubelet {master.host}",
         title=f"Restart the kubelet on {master.host}",
-        why="It still watches the API from before the restore.",
+        why="Its API watches date from before the restore.",
         action=LocalWork(restart, argv=argv),
         host=master.host,
         prechecks=(right_host(master),),

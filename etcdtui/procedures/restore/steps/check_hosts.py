@@ -1,4 +1,4 @@
-"""The first step of a restore: check hosts and scripts again."""
+"""The first step of a restore, which checks the hosts and scripts again."""
 
 from __future__ import annotations
 
@@ -38,15 +38,15 @@ def _reached(world: StepContext, decided: RestoreTargets) -> CheckResult:
         except EtcdTuiError as exc:
             return CheckResult(
                 False,
-                f"{master.host} is unreachable by SSH: {exc.message} Bring it back, or plan again.",
+                f"{master.host} is unreachable by SSH: {exc.message} Restore access, or plan again.",
                 code=Refusal.NEEDS_SSH,
             )
-    return CheckResult(True, "SSH ok on every host.")
+    return CheckResult(True, "SSH works on every host.")
 
 
 def fit(decided: RestoreDecision) -> Check:
     sizes = (decided.backup.snapshot.size, decided.backup.resources.size)
-    has = f"script, certificates and room for {size(sum(sizes))}"
+    has = f"the script, certificates and space for {size(sum(sizes))}"
     return as_planned(decided, sizes, has, lambda told: revision_bump.still_asked(decided, told))
 
 
@@ -58,8 +58,11 @@ def as_planned(
     has: str,
     also: Callable[[HostReport], bool] = lambda report: True,
 ) -> CheckResult:
-    """The recovery host is as planned: it has room for files of these ``sizes``, and its scripts are the
-    same. ``also`` is an additional condition, ``has`` describes the result for people."""
+    """Check that the recovery host has space for files of these ``sizes``, and that its scripts are as
+    planned.
+
+    ``extra_condition`` must hold too. ``requirements_text`` is used in the success message.
+    """
     host = next((h for h in world.view().hosts if h.name == decided.recovery.host), None)
     if host is None:
         return CheckResult(False, f"{decided.recovery.host} is not a known host.")
@@ -69,10 +72,7 @@ def as_planned(
     except NotAllowed as exc:
         return CheckResult(False, f"{host.name}: {exc.message}")
     found = (script.does.containers, script.stopped, script.kept)
-    if found != (
-        decided.waiting_pods,
-        decided.moved_manifests,
-        decided.moved_data,
-    ) or not also(told):
-        return CheckResult(False, f"The scripts on {host.name} have changed since the plan: plan again.")
+    planned_settings = (decided.waiting_pods, decided.moved_manifests, decided.moved_data)
+    if found != planned_settings or not also(told):
+        return CheckResult(False, f"The scripts on {host.name} have changed since planning. Plan again.")
     return CheckResult(True, f"{host.name} has {has}.")

@@ -1,4 +1,4 @@
-"""Comparison of sample keys, spread over the verified snapshot, with the restored etcd."""
+"""Compares sample keys, spread across the verified snapshot, with the restored etcd."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from etcdtui.procedures.restore.steps.check_etcd import ASK, access_of, point_of
 from etcdtui.procedures.restore.steps.run_script import locate_backup
 from etcdtui.text import clean, grouped
 
-SAMPLES = 8  # each costs one call of etcdctl
+SAMPLES = 8  # each costs one etcdctl call
 
 
 def keys_step(decided: RestoreDecision) -> Step:
@@ -23,7 +23,7 @@ def keys_step(decided: RestoreDecision) -> Step:
     return Step(
         key="keys",
         title="Compare keys with the backup",
-        why=f"{SAMPLES} keys of the snapshot are looked up; no value is read.",
+        why=f"{SAMPLES} keys from the snapshot are looked up in etcd. No values are read.",
         action=LocalWork(_compare(decided)),
         host=host,
         estimate=10.0,
@@ -32,7 +32,7 @@ def keys_step(decided: RestoreDecision) -> Step:
 
 
 def samples(entries: Iterable[Entry], count: int = SAMPLES, total: int = 0) -> list[Entry]:
-    """Samples spread over ``total`` entries, including the first and, if possible, the last."""
+    """Return samples spread across ``total`` entries, including the first and, if possible, the last."""
     stride = max(1, (total - 1) // max(1, count - 1)) if total > 1 else 1
     plain = ((n, e) for n, e in enumerate(entries) if n % stride == 0 or n == total - 1)
     # Keys that cannot be passed to etcdctl as an argument are skipped.
@@ -47,12 +47,12 @@ def _compare(context: StepContext, report: Reporter, decided: RestoreDecision) -
     with Contents(folder / backup.snapshot.name, cancelled=report.cancelled.is_set) as contents:
         chosen = samples(contents.live(), total=backup.live_keys)
     if not chosen:
-        return CheckResult(True, "The backup holds no key that could be looked up.")
+        return CheckResult(True, "The backup has no key that can be looked up.")
     access = access_of(decided, context)
     point = point_of(decided, context, access)
     if point is None:
         return CheckResult(
-            True, f"Revision {grouped(backup.revision)} is compacted on {host} already: not compared."
+            True, f"Not compared: revision {grouped(backup.revision)} is already compacted on {host}."
         )
     since: list[str] = []  # differences that may come from later writes
     for entry in chosen:
@@ -65,31 +65,32 @@ def _compare(context: StepContext, report: Reporter, decided: RestoreDecision) -
         wrong = _wrong(entry, _changed(done.out()), host)
         if wrong and point.certain:
             return CheckResult(False, wrong)
-        since += [wrong] if wrong else []
+        if wrong:
+            since.append(wrong)
         report.say(wrong or f"{name}  revision {entry.revision[0]}")
     if len(since) == len(chosen):
-        return CheckResult(False, f"Not one key of the backup is as it was. {since[0]}")
-    more = f"; {len(since)} of them may have been changed since" if since else ""
+        return CheckResult(False, f"None of the sampled keys matches the backup. {since[0]}")
+    more = f"; {len(since)} may have changed since the restore" if since else ""
     same = f"{len(chosen) - len(since)} of {len(chosen)} keys" if since else f"{len(chosen)} keys"
-    return CheckResult(True, f"{same} of the backup are in etcd of {host} as they were{more}.")
+    return CheckResult(True, f"{same} in etcd on {host} match the backup{more}.")
 
 
 def _wrong(entry: Entry, revision: int | None, host: str) -> str:
-    """The difference from the backup; empty if there is none."""
+    """Describe how the key differs from the backup, or return "" if it does not."""
     name = clean(entry.text, 200)
     if revision is None:
-        return f"{name} is in the backup, and not in etcd of {host}."
+        return f"{name} is in the backup, but not in etcd on {host}."
     if revision != entry.revision[0]:
         return (
-            f"{name} was changed last at revision {grouped(entry.revision[0])} in the backup, and at "
-            f"{grouped(revision)} in etcd of {host}: that is not the backup."
+            f"{name} was last changed at revision {grouped(entry.revision[0])} in the backup, but at "
+            f"{grouped(revision)} in etcd on {host}. This is not the backup's data."
         )
     return ""
 
 
 def _changed(said: str) -> int | None:
-    """Revision of the key's last change; None if it does not exist."""
-    table = shapes.table(shapes.load(said, "etcdctl get"), "The answer of etcdctl get")
+    """Return the revision of the key's last change, or None if the key does not exist."""
+    table = shapes.table(shapes.load(said, "etcdctl get"), "The output of etcdctl get")
     kvs = table.get("kvs")
     if not isinstance(kvs, list) or not kvs or not isinstance(kvs[0], dict):
         return None

@@ -1,6 +1,6 @@
-"""Steps for a restore that stops etcd alone, by the hosts' disable-etcd.sh; OpenShift 4.18 and later.
+"""The steps of a restore that stops only etcd, using each host's disable-etcd.sh (OpenShift 4.18 and later).
 
-For earlier releases see stop_hosts, bring_up_api and rollout.
+For earlier releases, see stop_hosts, bring_up_api and rollout.
 """
 
 from __future__ import annotations
@@ -64,7 +64,8 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.text import age, clean, listed
 
 STOPPED_WITHIN = 120.0  # seconds
-ROLLOUT_STALL_SECONDS = 300.0  # without a revision, after which one is requested
+# A redeployment is requested after this long without a new revision.
+ROLLOUT_STALL_SECONDS = 300.0
 POLL_INTERVAL_SECONDS = 2.0
 
 
@@ -72,23 +73,24 @@ POLL_INTERVAL_SECONDS = 2.0
 
 
 def stop(decided: RestoreTargets) -> tuple[Step, ...]:
-    """Stop etcd alone on all other hosts, one after another."""
+    """Return the steps that stop only etcd on all other hosts, one at a time."""
     steps = (step for m in decided.reached for step in (_stop_etcd(decided, m), move_data(decided, m)))
     return (goes_down(decided, "etcd, and with it the API,"), *steps)
 
 
 def _stop_etcd(decided: RestoreTargets, master: Master) -> Step:
-    """By the host's own script, or by moving the manifest if it has none."""
+    """Return the step that stops etcd with the host's script, or else by moving the manifest."""
     if not master.disabled:
         return stop_pod(decided, master, "etcd", *list_stop_checks(decided, master))
-    stopped, aside = pod_stopped(decided, master, "etcd"), decided.manifest_aside(master, "etcd")
+    stopped = pod_stopped(decided, master, "etcd")
+    aside = decided.manifest_aside(master, "etcd")
     layout = master.layout
     script = posixpath.join(posixpath.dirname(layout.at(layout.restore_script)), DISABLE)
     undo = f"sudo mv {master.disabled_manifest} {master.manifest('etcd')}"
     return Step(
         key=f"stop etcd {master.host}",
         title=f"Stop etcd on {master.host}",
-        why="OpenShift's own script waits until every container of etcd has stopped.",
+        why="OpenShift's own script waits until every etcd container has stopped.",
         action=HostJob(
             (*layout.sudo, script),
             directory=layout.at(layout.jobs),
@@ -115,7 +117,10 @@ def _stop_etcd(decided: RestoreTargets, master: Master) -> Step:
 
 
 def back(decided: RestoreDecision) -> tuple[Step, ...]:
-    """etcd and the API, which was never stopped, so no kubelet has to be restarted."""
+    """Return the steps that wait for etcd and the API.
+
+    The API servers were never stopped, so no kubelet has to be restarted.
+    """
     return (etcd_step(decided), keys_step(decided), *answering(decided))
 
 
@@ -127,13 +132,13 @@ def rollout(decided: RestoreTargets) -> tuple[Step, ...]:
     if not decided.api:
         return (_by_hand(decided),)
     off = listed([m.host for m in decided.off])
-    # With a host off, the rollout ends only after the Node is deleted.
+    # While a host is off, the rollout finishes only after its Node is deleted.
     installed = None if decided.off else partial(check_installed, decided)
     etcd = Step(
         key="redeploy etcd",
         title="Wait for the etcd redeployment",
-        why="The operator begins it by itself; if it works for 5 minutes without, it is asked to."
-        + (f" {off}: not waited for." if off else ""),
+        why="The operator starts it by itself, and is asked to if it has not within 5 minutes."
+        + (f" The run does not wait for {off}." if off else ""),
         action=LocalWork(
             _wait_for_revision(decided),
             argv=oc.command("patch", ETCD, operators.redeployment(f"recovery-{decided.stamp}-from-REVISION")),
@@ -146,8 +151,8 @@ def rollout(decided: RestoreTargets) -> tuple[Step, ...]:
     stable = Step(
         key="stable",
         title="Wait until all operators are stable",
-        why="The rollout for the new members has ended, and no operator is progressing or degraded; usually "
-        "within 15 min.",
+        why="The rollout for the new members must finish, with no operator progressing or degraded. This "
+        "usually takes up to 15 min.",
         action=LocalWork(only_watched, argv=("oc", "adm", "wait-for-stable-cluster")),
         verify=OperatorWait(partial(_check_stable, decided), steady=True).as_goal(),
         cancel=CONTINUES,
@@ -159,7 +164,10 @@ def rollout(decided: RestoreTargets) -> tuple[Step, ...]:
 
 @deferred_work
 def _wait_for_revision(context: StepContext, report: Reporter, decision: RestoreTargets) -> CheckResult:
-    """Only the time in which the operator works counts against it."""
+    """Wait for the operator to create a revision, and request one if it stalls.
+
+    Only time during which the operator is working counts as stalling.
+    """
     wait = OperatorWait(partial(_check_revision_made, decision))
     started = stalled_since = context.now()
     shown, requested = "", False
@@ -172,7 +180,7 @@ def _wait_for_revision(context: StepContext, report: Reporter, decision: Restore
             stalled_since = now
         elif now - stalled_since > ROLLOUT_STALL_SECONDS:
             if requested:
-                return CheckResult(False, f"The operator was asked to redeploy etcd, and did not. {shown}")
+                return CheckResult(False, f"The operator was asked to redeploy etcd, but did not. {shown}")
             report.say(f"No revision for {age(ROLLOUT_STALL_SECONDS)}: asking the operator to redeploy etcd.")
             ask_for(decision, context, report, ETCD)
             stalled_since, requested = now, True
@@ -186,13 +194,13 @@ def _wait_for_revision(context: StepContext, report: Reporter, decision: Restore
 def _check_revision_made(
     decision: RestoreTargets, context: StepContext, resource: Mapping[str, Any]
 ) -> CheckResult:
-    """A rollout is running, or one has already brought the members back."""
+    """Check that a rollout is running, or that one has already brought the members back."""
     rollout = operators.parse_rollout(resource)
     if any(node.current != rollout.latest for node in rollout.nodes):
         return CheckResult(True, rollout.sentence)
     if joined(decision)(context).allowed and not find_restore_pods(context.view()):
         return CheckResult(True, rollout.sentence)
-    return CheckResult(False, "The operator has yet to make a revision for the restored cluster.")
+    return CheckResult(False, "The operator has not created a revision for the restored cluster yet.")
 
 
 def _check_stable(decision: RestoreTargets, context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
@@ -218,7 +226,7 @@ def _by_hand(decided: RestoreTargets) -> Step:
     return Step(
         key="by hand",
         title="Wait until the cluster is stable",
-        why="No kubeconfig is configured. Run these one after another. If etcd is not redeployed by itself: "
+        why="No kubeconfig is configured. Run these in order. If the operator does not redeploy etcd, run: "
         f"{write_redeployment(decided, ETCD)}",
         action=make_manual_task(decided, *waits),
         gate=Gate(GateKind.CONFIRM, prompt=ask_about_manual_task(decided, question)),

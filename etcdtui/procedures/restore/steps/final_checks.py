@@ -58,13 +58,16 @@ STOP_CONTROL_PLANE = (
 
 
 def end_steps(decided: RestoreTargets, *, last: bool = False) -> tuple[Step, ...]:
-    """``last``: no report follows, so the last sentence lists the remaining tasks."""
+    """Return the final steps.
+
+    With ``ends_run``, no report follows, so the last step's message lists the remaining tasks.
+    """
     return (
         *late_requests(decided),
         Step(
             key="whole",
             title="Verify cluster health",
-            why="All members with the same keys, no alarm, all their pods ready, no operator progressing.",
+            why="All members must have the same keys and ready pods, with no alarm or operator progressing.",
             verify=Goal(
                 _check_whole(decided),
                 WHOLE_WITHIN,
@@ -76,10 +79,10 @@ def end_steps(decided: RestoreTargets, *, last: bool = False) -> tuple[Step, ...
         Step(
             key="write",
             title="Write, read and delete a key",
-            why="A member that answers may still refuse writes.",
+            why="A member that responds may still reject writes.",
             action=LocalWork(_write(decided)),
             host=decided.recovery.host,
-            cancel=f"The key {PREFIX}{decided.stamp} may stay; it does no harm.",
+            cancel=f"The key {PREFIX}{decided.stamp} may be left behind, which is harmless.",
             estimate=5.0,
             changes=(),
         ),
@@ -87,7 +90,7 @@ def end_steps(decided: RestoreTargets, *, last: bool = False) -> tuple[Step, ...
         Step(
             key="watchers",
             title="Restart clients with stale watches",
-            why="A client whose watch began before the restore may keep objects that no longer exist.",
+            why="A client whose watch started before the restore may cache objects that no longer exist.",
             ask=_watchers(decided, last=last),
             prechecks=(_revision(decided, last=last),),
         ),
@@ -96,7 +99,7 @@ def end_steps(decided: RestoreTargets, *, last: bool = False) -> tuple[Step, ...
 
 @dataclass(frozen=True, slots=True)
 class _Asking:
-    """The cluster with etcdctl on the recovery host, because the known containers are gone."""
+    """Runs etcdctl on the recovery host, because the containers that were known earlier are gone."""
 
     world: StepContext
     decided: RestoreTargets
@@ -115,7 +118,11 @@ class _Asking:
 
 
 def _check_whole(decision: RestoreTargets) -> Check:
-    """A restore of etcd alone has a step of its own for the operator. With a host off, none can settle."""
+    """Return the final health check, which first waits for the operator where that applies.
+
+    An etcd-only restore waits for the operator in a separate step, and no operator can settle while a host is
+    off.
+    """
     if decision.etcd_only or decision.off or not decision.api:
         return _last_looks(decision)
     wait = OperatorWait(check_settled, members=_check_members(decision), steady=True)
@@ -139,7 +146,8 @@ def _check_members(context: StepContext, decision: RestoreTargets) -> CheckResul
 
 @deferred
 def _last_looks(world: StepContext, decided: RestoreTargets) -> CheckResult:
-    if not (members := _check_members(decided)(world)).allowed:
+    members = _check_members(decided)(world)
+    if not members.allowed:
         return members
     view = world.view()
     health = judge(view)
@@ -150,28 +158,31 @@ def _last_looks(world: StepContext, decided: RestoreTargets) -> CheckResult:
         return CheckResult(False, f"The alarms cannot be read: {why_not(done.err())}")
     alarms = answers.alarm_list(done.out())
     if alarms:
-        return CheckResult(False, f"There are alarms: {listed([a.kind for a in alarms])}.")
+        return CheckResult(False, f"Alarms are raised: {listed([a.kind for a in alarms])}.")
     unready = unsettled(decided, view)
     if unready:
         return CheckResult(False, unready)
-    said = [f"{health.sentence} No alarm."]
+    said = [f"{health.sentence} No alarms."]
     if len(health.members) > 1:
         found = compare_hashes(asking)
         if found.sameness is not Sameness.IDENTICAL:
             return CheckResult(False, found.sentence)
         said.append(found.sentence)
     if decided.api:
-        said.append("All their pods are ready, no operator is progressing.")
+        said.append("All their pods are ready, and no operator is progressing.")
     return CheckResult(True, " ".join(said))
 
 
 def unsettled(decided: RestoreTargets, view: ClusterView) -> str:
-    """The pods that are not ready and the operators that are busy; empty if there are none, or no API."""
+    """Describe the pods that are not ready, or else the operators that are not stable.
+
+    Return "" if there are none, or if no API is configured.
+    """
     if not decided.api:
         return ""
     facts = view.api.current(view.now, FRESH_API)
     if facts is None:
-        return "The API does not answer: pods and operators cannot be checked."
+        return "The API is not responding, so pods and operators cannot be checked."
     short = []
     for name in sorted(expected_of(decided)):
         pod = facts.pod_on(name)
@@ -194,25 +205,27 @@ def _write(decided: RestoreTargets) -> Work:
     key, value = f"{PREFIX}{decided.stamp}", decided.stamp
 
     def work(world: StepContext, report: Reporter) -> CheckResult:
-        access, where = access_of(decided, world), (decided.recovery.client_url,)
-        runner, host = world.runner(decided.recovery.host), decided.recovery.host
+        access = access_of(decided, world)
+        where = (decided.recovery.client_url,)
+        host = decided.recovery.host
+        runner = world.runner(host)
 
         def ask(*words: str) -> Mapping[str, object] | str:
             done = runner.run(etcdctl(access, *words, endpoints=where, json=True, timeout="10s"), timeout=ASK)
             if not done.ok:
                 return why_not(done.err())
-            return shapes.table(shapes.load(done.out(), "etcdctl"), "The answer of etcdctl")
+            return shapes.table(shapes.load(done.out(), "etcdctl"), "The output of etcdctl")
 
         for words in (("put", key, value), ("get", key, "--keys-only"), ("del", key)):
             told = ask(*words)
             if isinstance(told, str):
-                return CheckResult(False, f"etcd of {host} does not {words[0]} {key}: {told}")
-            wanted = "count" if words[0] == "get" else "deleted" if words[0] == "del" else ""
+                return CheckResult(False, f"etcdctl {words[0]} {key} failed on {host}: {told}")
+            wanted = {"get": "count", "del": "deleted"}.get(words[0], "")
             if wanted and told.get(wanted) != 1:
-                why = "is not found there" if words[0] == "get" else "cannot be deleted again"
-                return CheckResult(False, f"{key} was written on {host}, and {why}.")
+                why = "was not found there" if words[0] == "get" else "could not be deleted"
+                return CheckResult(False, f"{key} was written on {host}, but {why}.")
             report.say(f"{words[0]} {key}")
-        return CheckResult(True, f"{key} was written, read and deleted again on {host}.")
+        return CheckResult(True, f"{key} was written, read and deleted on {host}.")
 
     return work
 
@@ -221,12 +234,12 @@ def _write(decided: RestoreTargets) -> Work:
 
 
 def to_restart(decided: RestoreTargets, world: StepContext) -> dict[str, str]:
-    """Clients of etcd and the API that this run has not restarted, with instructions."""
+    """Return the clients of etcd and the API that this run has not restarted, each with instructions."""
     left: dict[str, str] = {}
-    if decided.etcd_only:  # these pods have run on
-        left["control plane pods"] = f"on one control plane node after another: {STOP_CONTROL_PLANE}"
+    if decided.etcd_only:  # these pods kept running
+        left["control plane pods"] = f"on each control plane node, one at a time: {STOP_CONTROL_PLANE}"
     left |= {
-        "operators": "delete their pods in each openshift-*-operator namespace, one after another",
+        "operators": "delete their pods in each openshift-*-operator namespace, one at a time",
         "routers": "delete their pods in openshift-ingress",
     }
     if not was_restarted(decided, world):
@@ -236,13 +249,13 @@ def to_restart(decided: RestoreTargets, world: StepContext) -> dict[str, str]:
         left["worker kubelets"] = "systemctl restart kubelet on every worker node"
     else:
         left["kubelets"] = "systemctl restart kubelet on every node"
-    return left | {"your controllers": "everything of your own that watches the API"}
+    return left | {"your controllers": "anything of your own that watches the API"}
 
 
 @deferred
 def _revision(world: StepContext, decided: RestoreTargets, *, last: bool) -> CheckResult:
     past = past_of(decided, world)
-    if last:  # no step follows: the result comes first
+    if last:  # No step follows, so lead with the result.
         health = judge(world.view()).sentence
         goes_on = f"{decided.cluster} continues with the data of {decided.recovery.host}. {health}"
         return CheckResult(True, goes_on, report_remaining(decided, world.view()))
@@ -251,7 +264,10 @@ def _revision(world: StepContext, decided: RestoreTargets, *, last: bool) -> Che
 
 @deferred
 def _watchers(world: StepContext, decided: RestoreTargets, *, last: bool) -> Gate:
-    """``last``: no sentence of the run says later why clients may hold stale objects."""
+    """Return the gate that asks the user to restart clients, if their watches may be stale.
+
+    With ``ends_run``, the gate also says why, because no later message of the run will.
+    """
     past = past_of(decided, world)
     if not past.behind:
         return Gate()
@@ -266,26 +282,31 @@ def _watchers(world: StepContext, decided: RestoreTargets, *, last: bool) -> Gat
 
 
 def missing(decided: RestoreTargets) -> str:
-    """What the cluster lacks at the end, as a clause; empty for nothing."""
+    """Return a clause about the nodes that the cluster lacks at the end, or "" if it lacks none."""
     count = len(decided.off)
-    return f"{counted(count, 'control plane node')} {'is' if count == 1 else 'are'} missing" if count else ""
+    if not count:
+        return ""
+    return f"{counted(count, 'control plane node')} {'is' if count == 1 else 'are'} missing"
 
 
 def report_remaining(decision: RestoreTargets, view: ClusterView, *advice: str) -> dict[str, Any]:
-    """Facts for the last step. Clients with stale watches were dealt with before."""
+    """Return the last step's facts, with the remaining tasks. An earlier step covered stale watches."""
     kept = [f"{clean(decision.safety_copy)} on {decision.recovery.host}"]
     kept += [f"{decision.data_aside(master)} on {master.host}" for master in decision.reached]
-    later = (*advice, f"After some healthy days, delete the old data: {listed(kept)}")
+    later = (*advice, f"After a few days of healthy operation, delete the old data: {listed(kept)}")
     if rebuild_steps := _list_rebuild_steps(decision, view):
         return {NEXT_STEPS: [*rebuild_steps, *later]}
     return report_open_items(view, *later)
 
 
 def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str]:
-    """From a restore with hosts off to a settled cluster; empty if none is off, or all are back by now."""
+    """List what the user must do to get from a restore with hosts off to a settled cluster.
+
+    The list is empty if no host was off, or if all are back by now.
+    """
     health, facts = judge(view), view.api.value
     members = {row.member.name for row in health.members if row.well}
-    # Under other names, rebuilt hosts show only in the number of voters.
+    # Hosts that were rebuilt under other names show up only in the number of voters.
     all_back = health.level is Level.HEALTHY and health.quorum.voters > len(decision.others)
     missing_hosts = [master for master in decision.off if master.node not in members]
     if all_back or not missing_hosts:
@@ -295,7 +316,9 @@ def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str
         node = facts.node(master.node) if facts else None
         if facts is None or (node is not None and not node.ready):
             command = write_node_deletion(facts, master.node)
-            steps.append(f"Before its rebuild, delete {master.host}, or the operator waits for it: {command}")
+            steps.append(
+                f"Delete {master.host} before rebuilding it, or the operator will wait for it: {command}"
+            )
     hosts = listed([master.host for master in missing_hosts])
     them, in_turn = ("it", "") if len(missing_hosts) == 1 else ("them", ", one at a time")
     approve = WriteKey.REQUESTS if decision.api else WriteKey.REQUESTS.by_hand
@@ -310,8 +333,9 @@ def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str
 
 
 def what_is_left(decided: RestoreTargets, world: StepContext) -> list[str]:
-    """Remaining tasks for the user."""
-    view, past = world.view(), past_of(decided, world)
+    """List the tasks that remain for the user."""
+    view = world.view()
+    past = past_of(decided, world)
     said = _list_rebuild_steps(decided, view) or [item.step for item in list_open_items(view)]
     if past.behind:
         left = "; ".join(f"{name} ({how})" for name, how in to_restart(decided, world).items())
@@ -319,7 +343,7 @@ def what_is_left(decided: RestoreTargets, world: StepContext) -> list[str]:
     said.append(
         f"The old data is kept: {clean(decided.safety_copy)} on {decided.recovery.host}"
         + "".join(f", {decided.data_aside(m)} on {m.host}" for m in decided.reached)
-        + ". Delete it when the cluster has been healthy for some days."
+        + ". Delete it once the cluster has been healthy for a few days."
     )
     said.extend(stays_within(m.host, m.layout) for m in decided.reached if m.host not in decided.beside)
     return said

@@ -1,5 +1,8 @@
-"""Starts static pods that the script left stopped. Some releases of cluster-restore.sh in 4.x restart pods
-from a list that they never fill: etcd comes up alone, and the API stays down."""
+"""Starts the static pods that the script left stopped.
+
+In some 4.x releases, cluster-restore.sh restarts pods from a list that it never fills. Only etcd comes up
+then, and the API stays down.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,10 @@ _START = script("restore/start_pods")
 
 
 def started_step(decided: RestoreTargets) -> Step:
-    """Neither a question nor a command if every manifest exists, as in most cases."""
+    """Return the step that copies missing manifests back.
+
+    It neither prompts nor runs a command if every manifest exists, which is the usual case.
+    """
     recovery, host = decided.recovery, decided.recovery.host
     folder = recovery.layout.at(recovery.layout.manifests)
     pods = decided.pods[1:]
@@ -32,7 +38,7 @@ def started_step(decided: RestoreTargets) -> Step:
             )
         ),
         host=host,
-        gate=Gate(GateKind.CONFIRM, prompt="Asked only where a manifest is missing."),
+        gate=Gate(GateKind.CONFIRM, prompt="You are asked only if a manifest is missing."),
         ask=lambda world: _gate(decided, state_of(decided, recovery, world)),
         prechecks=(right_host(recovery),),
         already_done=started(decided),
@@ -57,26 +63,26 @@ def _gate(decided: RestoreTargets, state: HostState) -> Gate:
 
 
 def unstarted(decided: RestoreTargets, state: HostState) -> list[str]:
-    """Pods that the script has stopped but not restarted."""
+    """List the pods that the script stopped but did not restart."""
     return [pod for pod in decided.pods[1:] if decided.recovery.manifest(pod) not in state.manifests]
 
 
 @deferred
 def started(world: StepContext, decided: RestoreTargets) -> CheckResult:
-    """Every manifest is in the folder that the kubelet of the recovery host reads."""
+    """Check that every manifest is in the directory that the recovery host's kubelet reads."""
     state = state_of(decided, decided.recovery, world)
-    missing, host = unstarted(decided, state), decided.recovery.host
+    missing = unstarted(decided, state)
+    host = decided.recovery.host
     if not missing:
-        return CheckResult(True, f"The manifests of {listed(decided.pods[1:])} are there on {host}.")
+        return CheckResult(True, f"The manifests of {listed(decided.pods[1:])} are present on {host}.")
     gone = [pod for pod in missing if decided.stopped_manifest(pod) not in state.aside]
     if gone:
         return CheckResult(
             False,
-            f"On {host} there is no manifest of {listed(gone)}, and none in {decided.moved_manifests} "
-            "either.",
+            f"On {host}, there is no manifest for {listed(gone)}, not even in {decided.moved_manifests}.",
         )
-    have, lies = ("has", "its lies") if len(missing) == 1 else ("have", "theirs lie")
+    have, lies = ("has", "it is") if len(missing) == 1 else ("have", "they are")
     return CheckResult(
         False,
-        f"On {host} {listed(missing)} {have} no manifest; {lies} in {decided.moved_manifests}.",
+        f"On {host}, {listed(missing)} {have} no manifest; {lies} still in {decided.moved_manifests}.",
     )

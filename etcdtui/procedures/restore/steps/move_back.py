@@ -1,4 +1,4 @@
-"""Moves files back to where they were before a restore, and data and manifests also across filesystems."""
+"""Moves files back to where they were before a restore. Data and manifests can move across filesystems."""
 
 from __future__ import annotations
 
@@ -31,14 +31,14 @@ _THERE = """
 if [ -e "$2" ]; then echo part; elif [ -e "$1" ]; then echo whole; else echo none; fi
 """
 _SAID = {
-    "whole": "is there",
-    "part": "is not whole yet: the copy of it was begun and not ended",
-    "none": "is not there",
+    "whole": "exists",
+    "part": "is only partly copied",
+    "none": "does not exist",
 }
 
 
 def part_of(target: str) -> str:
-    """Temporary name during the copy: hidden, because the kubelet reads every other file."""
+    """Return the temporary path for a copy. It is hidden, because the kubelet reads all other files."""
     folder, name = posixpath.split(target)
     return f"{folder}/.{name}.etcdtui-part"
 
@@ -54,9 +54,12 @@ def put_back(
     *,
     large: bool = False,
 ) -> Step:
-    """Move the first existing one of ``candidates`` to ``target``. ``large``: it may take
-    minutes, so it runs as a background job."""
-    whole, part = exists_whole(master, target), part_of(target)
+    """Return the step that moves the first of ``candidates`` that exists to ``target``.
+
+    A ``large`` move may take minutes, so it runs as a background job.
+    """
+    whole = exists_whole(master, target)
+    part = part_of(target)
     argv = (*master.layout.sudo, "sh", "-c", _PUT_BACK, "etcdtui-put-back", target, *candidates)
     job = HostJob(argv, master.layout.at(master.layout.jobs), ProgressFiles(f"{part}/snap", "db"))
     return Step(
@@ -71,17 +74,20 @@ def put_back(
         cancel="What was moved back stays there; the rest can be moved back later.",
         skippable=False,
         estimate=10.0 if large else 5.0,
-        changes=(Change(f"{target} was put back", host=master.host),),
+        changes=(Change(f"{target} was moved back", host=master.host),),
     )
 
 
 def return_file(master: Master, path: str, places: tuple[str, ...], newer: str, *before: Check) -> Step:
-    """Move a file back from the first existing one of ``places``. A file that has come to ``path`` since is
-    moved to ``newer``. On a host where the restore found no such file, there is nothing to do."""
+    """Return the step that moves a file back from the first of ``locations`` that exists.
+
+    A file that has appeared at ``path`` in the meantime is moved to ``newer_file_path``. The step does
+    nothing on a host where the restore found no such file.
+    """
     returned = _none_left(master, path, places)
     return Step(
         key=f"file {path} {master.host}",
-        title=f"Put back {posixpath.basename(path)} on {master.host}",
+        title=f"Move {posixpath.basename(path)} back on {master.host}",
         why="The restore moved it away.",
         action=HostCommand(
             (*master.layout.sudo, "sh", "-c", _RETURN, "etcdtui-return", path, newer, *places)
@@ -91,7 +97,7 @@ def return_file(master: Master, path: str, places: tuple[str, ...], newer: str, 
         already_done=returned,
         verify=Goal(returned),
         skippable=False,
-        changes=(Change(f"{path} was put back", host=master.host),),
+        changes=(Change(f"{path} was moved back", host=master.host),),
         estimate=5.0,
         added_later=True,
     )
@@ -99,7 +105,7 @@ def return_file(master: Master, path: str, places: tuple[str, ...], newer: str, 
 
 @precheck(Refusal.DATA_MISSING)
 def exists_whole(world: StepContext, master: Master, path: str) -> CheckResult:
-    """The path exists and is complete."""
+    """Check that the path exists and is complete."""
     word = _look_at(master, path, world)
     if not word:
         return _unknown(master, path)
@@ -108,18 +114,18 @@ def exists_whole(world: StepContext, master: Master, path: str) -> CheckResult:
 
 @deferred
 def _none_left(world: StepContext, master: Master, path: str, places: tuple[str, ...]) -> CheckResult:
-    """Nothing is at ``places`` any more that has to return to ``path``."""
+    """Check that nothing is left at ``locations`` that has to be moved back to ``path``."""
     for place in places:
         word = _look_at(master, place, world)
         if not word:
             return _unknown(master, place)
         if word != "none":
-            return CheckResult(False, f"{path} is still moved to {place} on {master.host}.")
+            return CheckResult(False, f"{path} has not been moved back from {place} on {master.host}.")
     return CheckResult(True, f"{path} on {master.host} is as it was before the restore.")
 
 
 def _look_at(master: Master, path: str, world: StepContext) -> str:
-    """A word of ``_SAID``; empty if the host does not tell."""
+    """Return a key of ``_TEXT_BY_PATH_STATE``, or "" if the host does not report one."""
     argv = (*master.layout.sudo, "sh", "-c", _THERE, "etcdtui-there", path, part_of(path))
     done = world.runner(master.host).run(argv, timeout=ASK)
     word = done.out().strip()
@@ -127,11 +133,14 @@ def _look_at(master: Master, path: str, world: StepContext) -> str:
 
 
 def _unknown(master: Master, path: str) -> CheckResult:
-    return CheckResult(False, f"Whether {path} is there on {master.host} could not be looked at (sudo?).")
+    return CheckResult(False, f"Could not check whether {path} exists on {master.host}. Does sudo work?")
 
 
 def found_at(master: Master, places: Iterable[str], world: StepContext) -> str:
-    """The first of ``places`` that exists whole; empty if none does. Raises Unreachable, also if unknown."""
+    """Return the first of ``locations`` that exists and is complete, or "" if there is none.
+
+    Raises Unreachable, including when the host does not report a path's state.
+    """
     for place in places:
         word = _look_at(master, place, world)
         if not word:

@@ -1,4 +1,4 @@
-"""Steps after the kubelets' restart: approve certificate requests, wait until the nodes are Ready."""
+"""The steps after the kubelets restart: approve certificate requests and wait until the nodes are Ready."""
 
 from __future__ import annotations
 
@@ -20,22 +20,25 @@ SHOWN = 3
 READY_WITHIN = 600.0  # seconds
 USUAL = 300.0
 
-_WHY = "Only requests of known nodes are offered, and each is shown before it is approved."
-_MORE = "A node may ask for another certificate later."
+_WHY = "Only requests from known nodes are offered, and each is shown before it is approved."
+_MORE = "A node may request another certificate later."
 _NOT_READY = (
-    "Look at the requests that are not offered: oc get csr, oc describe csr NAME. If a node stays NotReady "
-    "with all requests approved, move the PEM files in /var/lib/kubelet/pki away on it and restart its "
-    "kubelet."
+    "Check the requests that are not offered: oc get csr, oc describe csr NAME. If a node stays NotReady "
+    "with all requests approved, move the PEM files out of /var/lib/kubelet/pki on that node and restart "
+    "its kubelet."
 )
-_USUALLY = f"Usually it takes up to {age(USUAL)}."
+_USUALLY = f"It usually takes up to {age(USUAL)}."
 
 
 def node_steps(decided: RestoreTargets) -> tuple[Step, ...]:
-    """A node requests a client certificate first, and then the serving certificate."""
+    """Return the steps that get the nodes Ready.
+
+    A node requests its client certificate first, and then its serving certificate.
+    """
     if not decided.api:
         why = (
             "No kubeconfig is configured. Run oc get nodes and oc get csr, then oc adm certificate approve "
-            f"NAME for each request of your nodes. {_NOT_READY}"
+            f"NAME for each request from your nodes. {_NOT_READY}"
         )
         gate = Gate(GateKind.CONFIRM, prompt="Are all nodes Ready, and is no request pending?")
         return (Step(key="nodes", title="Approve the nodes' certificates", why=why, gate=gate),)
@@ -49,7 +52,7 @@ def node_steps(decided: RestoreTargets) -> tuple[Step, ...]:
                 _ready_or_asking(decided, requests),
                 READY_WITHIN,
                 usual_seconds=USUAL,
-                alternatives=f"Keep waiting, or skip this and look with oc. {_NOT_READY}",
+                alternatives=f"Keep waiting, or skip this and check with oc. {_NOT_READY}",
             ),
             estimate=60.0,
         ),
@@ -77,8 +80,10 @@ def _approved(step: Step, estimate: float = 10.0) -> Step:
 
 
 def late_requests(decided: RestoreTargets) -> tuple[Step, ...]:
-    """Another approval step: a Ready kubelet may still request its
-    serving certificate, a worker much later."""
+    """Return one more approval step.
+
+    A Ready kubelet may still request its serving certificate, and a worker may do so much later.
+    """
     if not decided.api:
         return ()
     return (_approved(approving().step("approve late", "Approve late certificate requests", _MORE)),)
@@ -114,6 +119,5 @@ def _ready(world: StepContext, decided: RestoreTargets, requests: Approving) -> 
     if away:
         return CheckResult(False, f"Not Ready: {listed(away)}.{pending}")
     names = sorted(m.node for m in (decided.recovery, *decided.reached))
-    return CheckResult(
-        True, f"{listed(names)} {'are' if len(names) > 1 else 'is'} Ready.{pending or ' None asks.'}"
-    )
+    verb = "are" if len(names) > 1 else "is"
+    return CheckResult(True, f"{listed(names)} {verb} Ready.{pending or ' No requests are pending.'}")

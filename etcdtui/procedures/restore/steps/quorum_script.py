@@ -57,7 +57,7 @@ def _run(decided: QuorumDecision) -> Step:
         gate=Gate(
             GateKind.PHRASE,
             decided.phrase,
-            f"Continue {decided.cluster} with the data of {host} alone? Lost: {decided.lost.rstrip('.')}.",
+            f"Continue {decided.cluster} with only the data on {host}? Lost: {decided.lost.rstrip('.')}.",
             facts=(
                 ("Data", f"revision {grouped(decided.revision)}"),
                 ("Undo", f"{WriteKey.UNDO_RESTORE}, as long as the copied data is kept"),
@@ -86,12 +86,15 @@ def _run(decided: QuorumDecision) -> Step:
 
 @precheck(Refusal.DATA_MISSING)
 def _has_data(world: StepContext, decided: QuorumDecision) -> CheckResult:
-    """The data folder exists and is readable: without it the pod would start an empty cluster."""
+    """Check that the data directory exists and is readable.
+
+    Without it, the pod would start an empty cluster.
+    """
     recovery = decided.recovery
     if not state_of(decided, recovery, world).data:
         return CheckResult(
             False,
-            f"{recovery.host} has no {recovery.data}: etcd would start empty. {advise_new_plan()}",
+            f"{recovery.host} has no {recovery.data}, so etcd would start empty. {advise_new_plan()}",
             code=Refusal.FILE_CHANGED,
         )
     runner, sudo = world.runner(recovery.host), recovery.layout.sudo
@@ -100,18 +103,18 @@ def _has_data(world: StepContext, decided: QuorumDecision) -> CheckResult:
     except EtcdTuiError as exc:
         return CheckResult(
             False,
-            f"The data of {recovery.host} cannot be read: {exc.message} {advise_new_plan()}",
+            f"The data on {recovery.host} cannot be read: {exc.message} {advise_new_plan()}",
             code=Refusal.FILE_CHANGED,
         )
     at = grouped(found.revision)
     if found.revision < decided.revision:
         return CheckResult(
             False,
-            f"The data of {recovery.host} is at revision {at}, and was at "
-            f"{grouped(decided.revision)}: it is not the same. {advise_new_plan()}",
+            f"The data on {recovery.host} is at revision {at}, but was at {grouped(decided.revision)}, "
+            f"so it is not the same data. {advise_new_plan()}",
             code=Refusal.FILE_CHANGED,
         )
-    return CheckResult(True, f"The data of {recovery.host} is at revision {at}.")
+    return CheckResult(True, f"The data on {recovery.host} is at revision {at}.")
 
 
 def _etcd(decided: QuorumDecision) -> Step:
@@ -124,8 +127,8 @@ def _etcd(decided: QuorumDecision) -> Step:
         if status.revision < decided.revision:
             return CheckResult(
                 False,
-                f"etcd of {host} is at revision {grouped(status.revision)}, its data was at "
-                f"{grouped(decided.revision)}: that is not its data.",
+                f"etcd on {host} is at revision {grouped(status.revision)}, but its data was at "
+                f"{grouped(decided.revision)}. This is not the same data.",
             )
         lost = f"Lost: {decided.lost.rstrip('.')}." if decided.accept else "No data is lost."
         return CheckResult(

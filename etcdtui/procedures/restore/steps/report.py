@@ -1,4 +1,4 @@
-"""Final steps after a restore: a new backup, and the report."""
+"""The last steps of a restore: a new backup, and the report."""
 
 from __future__ import annotations
 
@@ -26,12 +26,12 @@ from etcdtui.procedures.restore.steps.stale_watches import lost_by_now, past_of
 from etcdtui.text import clean, grouped, listed
 
 OWNERS = (
-    "Databases and queues whose operators keep state in the API: does what they believe fit their volumes?",
-    "Volumes and claims made or deleted since the backup: is storage left behind or missing?",
-    "Deployments, routes, secrets and config maps changed since: apply them again from your source.",
-    "Users, role bindings and tokens made or withdrawn since the backup: withdraw again what must not be.",
+    "Databases and queues whose operators keep state in the API: does that state match their volumes?",
+    "Volumes and claims created or deleted since the backup: is any storage orphaned or missing?",
+    "Deployments, routes, secrets and config maps changed since the backup: reapply them from your source.",
+    "Users, role bindings and tokens created or revoked since the backup: repeat any revocations.",
     "Nodes and machines added or removed since the backup: join them again, or delete them again.",
-    "Jobs and cron jobs that ran since the backup: they may run once more.",
+    "Jobs and cron jobs that ran since the backup: they may run again.",
 )
 """Checks that only the owners of applications can make."""
 
@@ -43,7 +43,10 @@ def report_steps(procedure_id: str, decided: RestoreDecision) -> tuple[Step, ...
 
 
 def _backup(procedure_id: str, decided: RestoreDecision) -> tuple[Step, ...]:
-    """Optional steps of a backup, with their usual keys except for "prove", which the restore itself uses."""
+    """Return the optional steps of a new backup.
+
+    They keep their usual keys, except for "prove", which the restore itself uses.
+    """
     recovery, expected = decided.recovery, decided.backup.snapshot.size
     made = BackupDecision(
         host=recovery.host,
@@ -60,7 +63,7 @@ def _backup(procedure_id: str, decided: RestoreDecision) -> tuple[Step, ...]:
 
 
 def _declared(step: Step, decided: RestoreDecision) -> Step:
-    """A backup step with the changes and estimate for a restore."""
+    """Return the backup step with the changes and the time estimate that apply in a restore."""
     recovery, upload = decided.recovery, decided.size / UPLOAD_RATE
     match step.key:
         case "take":
@@ -69,7 +72,7 @@ def _declared(step: Step, decided: RestoreDecision) -> Step:
             return replace(step, estimate=20.0 + upload, changes=(made,))
         case "bring":
             return replace(step, estimate=5.0 + upload, changes=())
-        case "prove":  # the restored backup has a step with that key
+        case "prove":  # The step that verifies the restored backup already has this key.
             return replace(step, key="prove anew", estimate=5.0 + decided.size / READ_RATE, changes=())
         case "verify" | "manifest":
             return replace(step, estimate=5.0, changes=())
@@ -80,7 +83,7 @@ def _report(decided: RestoreDecision) -> Step:
     return Step(
         key="report",
         title="Write the report",
-        why="What was restored, what is lost, what application owners must check.",
+        why="It lists what was restored, what was lost, and what application owners must check.",
         action=LocalWork(_told(decided)),
         skippable=False,
         estimate=5.0,
@@ -97,16 +100,16 @@ def _told(world: StepContext, report: Reporter, decided: RestoreDecision) -> Che
     try:
         folder = state_directory() / "reports"
         path = report_files.keep(folder, f"restore-{decided.cluster}", "\n".join(lines) + "\n", world.now())
-        kept = f"The report is {path}."
+        kept = f"The report is in {path}."
     except EtcdTuiError as exc:
-        kept = f"The report could not be kept: {exc.message}"
+        kept = f"The report could not be saved: {exc.message}"
     owners = f"Have application owners check what was written after the backup. {kept}"
     said = f"{decided.cluster} is restored to {decided.backup.when}. {judge(view).sentence}"
     return CheckResult(True, said, report_remaining(decided, view, owners))
 
 
 def _clock(at: float) -> str:
-    """With the time zone, because the report is also read elsewhere."""
+    """Format a time with its zone, because the report is also read in other places."""
     return time.strftime("%Y-%m-%d %H:%M:%S %z", time.localtime(at))
 
 
@@ -117,12 +120,12 @@ def _lines(decided: RestoreDecision, view: ClusterView, world: StepContext) -> I
     yield f"- written {_clock(world.now())}"
     yield f"- from the backup {backup.stamp}, taken {_clock(backup.taken)}"
     yield f"- with revision {grouped(backup.revision)} and {backup.live_keys} keys"
-    yield f"- on {recovery.host}, by its own cluster-restore.sh"
+    yield f"- on {recovery.host}, using its own cluster-restore.sh"
     yield f"- lost: {lost_by_now(decided, world)}"
     for ack in decided.accept:
         yield f"- accepted by typing “{ack.phrase}”: {clean(ack.sentence, 1000)}"
     past = past_of(decided, world)
-    if not past.behind:  # else it is among the remaining tasks
+    if not past.behind:  # otherwise it is listed among the remaining tasks
         yield f"- {past.sentence}: {past.because}."
     yield f"- {judge(view).sentence}"
     members = view.members.value

@@ -1,6 +1,6 @@
-"""Restart of OVN-Kubernetes on every node, after a restore of OpenShift 4.11 to 4.17 and before others join.
+"""Restarts OVN-Kubernetes on every node after a restore of OpenShift 4.11 to 4.17, before other members join.
 
-Its databases on the nodes are newer than the backup, and are not updated again, whatever the revision is.
+Its databases on the nodes are newer than the backup, and are never updated again, whatever the revision.
 """
 
 from __future__ import annotations
@@ -44,8 +44,11 @@ _WHY = "Its databases are newer than the backup."
 
 
 def ovn_steps(decided: RestoreDecision) -> tuple[Step, ...]:
-    """In the documented order: control plane pods, recovery host, other control plane hosts, all other nodes.
-    Skipped if the cluster has another network."""
+    """Return the steps in the documented order.
+
+    That is the control plane pods, the recovery host, the other control plane hosts, then all other nodes.
+    The steps are skipped if the cluster uses another network.
+    """
     if not decided.ovn:
         return ()
     if decided.ovn != Ovn.PER_NODE or not decided.api:
@@ -55,7 +58,7 @@ def ovn_steps(decided: RestoreDecision) -> tuple[Step, ...]:
 
 
 def was_restarted(decided: RestoreTargets, world: StepContext) -> bool:
-    """Whether this run restarted OVN-Kubernetes on every node."""
+    """Return whether this run restarted OVN-Kubernetes on every node."""
     steps = ovn_steps(decided) if isinstance(decided, RestoreDecision) else ()
     return bool(steps) and all(world.fact(step.key, "restarted") is True for step in steps)
 
@@ -76,7 +79,7 @@ def _control(decided: RestoreDecision) -> Step:
             action="Restart",
         ),
         already_done=other_network(decided),
-        cancel="New pods start all the same.",
+        cancel="The new pods start anyway.",
         estimate=60.0,
         changes=(Change(RESTARTED),),
     )
@@ -107,20 +110,23 @@ def _restart(master: Master) -> Work:
     argv = ovn.reset(master.layout)
 
     def work(world: StepContext, report: Reporter) -> CheckResult:
-        # The host's network, and with it the connection, may drop. So no ``before_change``: starting the
-        # work again after that outage would cause the next one.
+        # This may drop the host's network, and the connection with it. ``before_change`` is left out on
+        # purpose: starting the work again after that outage would only cause the next one.
         done = patiently(report, lambda: world.runner(master.host).run(argv, timeout=RESET), master.host)
         if not done.ok:
-            return CheckResult(False, f"Open vSwitch on {master.host} does not restart: {done.reason}.")
-        report.say(f"The databases of {master.host} are removed, Open vSwitch is restarted.")
+            return CheckResult(False, f"Open vSwitch on {master.host} failed to restart: {done.reason}.")
+        report.say(f"Removed the OVN databases on {master.host} and restarted Open vSwitch.")
         return _replaced(world, report, ovn.NODE, frozenset({master.node}))
 
     return work
 
 
 def _replaced(world: StepContext, report: Reporter, app: str, nodes: frozenset[str]) -> CheckResult:
-    """Delete the pods of ``app`` on ``nodes``, and wait until new ones are ready there. Control plane pods on
-    hosts that are off are replaced elsewhere, so their end is not waited for."""
+    """Delete the pods of ``app`` on ``nodes``, and wait until new ones are ready there.
+
+    Control plane pods on hosts that are off are replaced elsewhere, so this does not wait for them to
+    terminate.
+    """
 
     def pods() -> tuple[ovn.Pod, ...]:
         return ovn.parse_pods(patiently(report, lambda: world.objects().get_list(ovn.PODS)), app)
@@ -128,24 +134,25 @@ def _replaced(world: StepContext, report: Reporter, app: str, nodes: frozenset[s
     where = f" on {listed(sorted(nodes))}"
     old = [pod for pod in pods() if pod.node in nodes or app == ovn.CONTROL]
     if not old:
-        return CheckResult(False, f"The API knows no pod {app}{where}.")
-    gone, wanted = {pod.uid for pod in old}, min(len(old), len(nodes))
+        return CheckResult(False, f"The API lists no {app} pod{where}.")
+    gone = {pod.uid for pod in old}
+    wanted = min(len(old), len(nodes))
     for pod in old:
         patiently(report, partial(_delete, world, pod))
     end = world.now() + READY_WITHIN
     while True:
         ready = [pod for pod in pods() if pod.uid not in gone and pod.ready and pod.node in nodes]
-        said = f"{len(ready)} of {wanted} new pods {app}{where} are ready."
+        said = f"{len(ready)} of {wanted} new {app} pods{where} are ready."
         if len(ready) >= wanted:
             return CheckResult(True, said, {"restarted": True})
         if world.now() > end:
-            return CheckResult(False, f"{said} Look with “oc -n {ovn.NAMESPACE} get pods -o wide”.")
+            return CheckResult(False, f"{said} Check with “oc -n {ovn.NAMESPACE} get pods -o wide”.")
         if report.cancelled.wait(PAUSE):
-            return CheckResult(False, f"No longer watched. {said}")
+            return CheckResult(False, f"Stopped watching. {said}")
 
 
 def _delete(world: StepContext, pod: ovn.Pod) -> None:
-    """Ignore pods that are already gone or replaced."""
+    """Delete the pod, unless it is already gone or has been replaced."""
     with suppress(NotFound, Conflict):
         world.objects().delete(pod.path, {"preconditions": {"uid": pod.uid}})
 
@@ -154,7 +161,7 @@ def _workers(decided: RestoreDecision) -> Step:
     return Step(
         key="ovn workers",
         title="Restart OVN-Kubernetes on worker nodes",
-        why="etcdtui has no SSH to these nodes: run the command where oc and ssh reach them.",
+        why="etcdtui has no SSH access to these nodes. Run the command where oc and ssh can reach them.",
         action=ManualTask(argv=("sh", "-c", ovn.by_hand(ovn.OTHERS))),
         already_done=restarted(decided),
         verify=Goal(restarted(decided), READY_WITHIN),
@@ -163,8 +170,10 @@ def _workers(decided: RestoreDecision) -> Step:
 
 @deferred
 def restarted(world: StepContext, decided: RestoreDecision) -> CheckResult:
-    """Every worker node has a pod created after the restore. In the restored cluster, the
-    earlier pods are older than the backup."""
+    """Check that every worker node has a pod that was created after the restore.
+
+    In the restored cluster, all earlier pods are older than the backup.
+    """
     other = other_network(decided)(world)
     if other.allowed:
         return other
@@ -175,25 +184,28 @@ def restarted(world: StepContext, decided: RestoreDecision) -> CheckResult:
     new = {pod.node for pod in pods if pod.ready and pod.created > decided.backup.taken}
     left = sorted(workers - new)
     if left:
-        return CheckResult(False, f"OVN-Kubernetes was not restarted yet on {clean(listed(left), 300)}.")
-    said = "Its pod is new on every other node." if workers else "There is no other node."
+        return CheckResult(False, f"OVN-Kubernetes has not been restarted yet on {clean(listed(left), 300)}.")
+    said = "Every other node has a new OVN-Kubernetes pod." if workers else "There are no other nodes."
     return CheckResult(True, said, {"restarted": True})
 
 
 @deferred
 def other_network(world: StepContext, decided: RestoreDecision) -> CheckResult:
-    """The restored cluster has a network other than OVN-Kubernetes."""
+    """Check whether the restored cluster uses a network other than OVN-Kubernetes."""
     try:
         network = _network(decided, world)
     except EtcdTuiError as exc:
-        return CheckResult(False, f"Which network the cluster has is not known: {exc.message}")
+        return CheckResult(False, f"The cluster's network type is unknown: {exc.message}")
     if network and network != ovn.OVN:
-        return CheckResult(True, f"The network is {clean(network, 60)}: nothing has to be restarted.")
-    return CheckResult(False, f"The network is {network or 'not known'}.")
+        return CheckResult(True, f"The network is {clean(network, 60)}, so nothing needs to be restarted.")
+    return CheckResult(False, f"The network is {network or 'unknown'}.")
 
 
 def _network(decided: RestoreDecision, world: StepContext) -> str:
-    """The network type from the API, or without one from the restored etcd itself. Raises their errors."""
+    """Return the network type from the API or, without an API, from the restored etcd.
+
+    Raises the errors of either.
+    """
     if decided.api:
         return ovn.network_of(world.objects().get(ovn.NETWORK))
     access, where = access_of(decided, world), (decided.recovery.client_url,)
@@ -202,16 +214,16 @@ def _network(decided: RestoreDecision, world: StepContext) -> str:
 
 
 def _by_hand(decided: RestoreDecision) -> Step:
-    """Manual step, without an API or for a release whose steps are not implemented."""
+    """Return the manual step, used without an API or for a release that is not automated."""
     if decided.ovn == Ovn.PER_NODE:
         nodes = " ".join(shlex.quote(master.node) for master in (decided.recovery, *decided.reached))
         pods = f"oc -n {ovn.NAMESPACE} delete pod -l app={ovn.CONTROL}"
-        why = f"{_WHY} No kubeconfig is configured: run the command where oc and ssh reach the nodes."
+        why = f"{_WHY} No kubeconfig is configured. Run the command where oc and ssh can reach the nodes."
         argv: tuple[str, ...] = ("sh", "-c", f"{pods}; {ovn.by_hand(f'{nodes} {ovn.OTHERS}')}")
     else:
         why = (
-            f"{_WHY} Follow {DOCUMENT} in the documentation of OpenShift {decided.ovn}, from "
-            "“OVN-Kubernetes” on, before the other members join."
+            f"{_WHY} Before the other members join, follow {DOCUMENT} in the OpenShift {decided.ovn} "
+            "documentation, starting at “OVN-Kubernetes”."
         )
         argv = ()
     return Step(
@@ -220,6 +232,6 @@ def _by_hand(decided: RestoreDecision) -> Step:
         why=why,
         action=ManualTask(argv=argv),
         already_done=other_network(decided),
-        gate=Gate(GateKind.CONFIRM, prompt="Is OVN-Kubernetes restarted on every node?"),
+        gate=Gate(GateKind.CONFIRM, prompt="Has OVN-Kubernetes been restarted on every node?"),
         prechecks=(lambda world: CheckResult(True, "You confirmed it.", {"restarted": True}),),
     )

@@ -1,4 +1,4 @@
-"""Redeployment of the control plane after a restore, while the members join one by one."""
+"""Redeploys the control plane after a restore, while the members join one by one."""
 
 from __future__ import annotations
 
@@ -39,13 +39,16 @@ from etcdtui.text import listed
 
 JOINED_WITHIN = 900.0  # seconds
 REFRESH_TIMEOUT = 20.0  # seconds; after a resume the view may still be empty
-CONTINUES = "The operator continues by itself."
+CONTINUES = "The operator continues on its own."
 
 _FROM = re.compile(r"-from-(\d{1,9})\Z")
 
 
 def rollout_steps(decided: RestoreTargets) -> tuple[Step, ...]:
-    """etcd first, and the guard on again once its members have joined; then the other three."""
+    """Return the steps that redeploy etcd, and then the other three static pods.
+
+    The quorum guard is turned on again in between, once etcd's members have joined.
+    """
     if not decided.api:
         return (_by_hand(decided),)
     others = (_rollout(decided, name) for name in operators.OPERATORS if name != "etcd")
@@ -53,10 +56,10 @@ def rollout_steps(decided: RestoreTargets) -> tuple[Step, ...]:
 
 
 def without_guard(decision: RestoreTargets, *steps: Step) -> tuple[Step, ...]:
-    """``steps``, with the quorum guard turned off before them and on after them, if it is in the way."""
+    """Return ``steps``, with the quorum guard turned off before and on after them if it would block them."""
     if not decision.turns_guard_off:
         return steps
-    # Releases up to 37de8766 planned a restore of etcd alone without these, and it could not finish.
+    # Releases up to 37de8766 planned an etcd-only restore without these steps, and it could not finish.
     off, on = (
         replace(step, added_on_resume=decision.etcd_only)
         for step in (
@@ -69,9 +72,9 @@ def without_guard(decision: RestoreTargets, *steps: Step) -> tuple[Step, ...]:
 
 def members_step(decided: RestoreTargets) -> Step:
     title = "Wait for the members to join"
-    why = "The operator adds them one after another."
+    why = "The operator adds them one at a time."
     if not decided.reached:  # no other member will join
-        title = f"Check the member of {decided.recovery.host}"
+        title = f"Check the member on {decided.recovery.host}"
         why = f"It is the only member{' until the other hosts are rebuilt' if decided.off else ''}."
     return Step(
         key="members",
@@ -82,14 +85,17 @@ def members_step(decided: RestoreTargets) -> Step:
             JOINED_WITHIN,
             usual_seconds=300.0,
             alternatives=f"Keep waiting, or read the operator's log ({LOG_COMMAND}). On a host where etcd "
-            "does not start, its data folder must have no member in it.",
+            "does not start, the data directory must not contain a member directory.",
         ),
         estimate=120.0 * (1 + len(decided.reached)),
     )
 
 
 def _guard_off(decision: RestoreTargets) -> Step:
-    """Without a question: the restore was confirmed."""
+    """Return the step that turns the quorum guard off.
+
+    It does not prompt, because the restore was already confirmed.
+    """
     later = "Turn it on when all hosts are rebuilt." if decision.off else "A later step turns it on again."
     return replace(
         guard_off(),
@@ -109,7 +115,7 @@ def _guard_off(decision: RestoreTargets) -> Step:
 
 @deferred
 def _check_all_vote(context: StepContext) -> CheckResult:
-    """A resumed run may find the members back, also those of hosts that were off."""
+    """Check whether all members vote already, as a resumed run may find, even for hosts that were off."""
     health = judge(context.look_again(REFRESH_TIMEOUT))
     # Without the API's nodes, one healthy member would pass for the whole cluster.
     return CheckResult(health.level is Level.HEALTHY and health.quorum.voters > 1, health.sentence)
@@ -120,7 +126,7 @@ def _check_guard_stays_off(context: StepContext, decision: RestoreTargets) -> Ch
     if not decision.off or _check_all_vote()(context).allowed:
         return CheckResult(False, "No host is left to be rebuilt.")
     hosts = listed([master.host for master in decision.off])
-    return CheckResult(True, f"it stays off, or the operator could not add {hosts} after the rebuild.")
+    return CheckResult(True, f"it stays off so that the operator can add {hosts} after the rebuild.")
 
 
 def _rollout(decided: RestoreTargets, name: str) -> Step:
@@ -140,7 +146,7 @@ def _rollout(decided: RestoreTargets, name: str) -> Step:
 
 
 def redeployed(name: str) -> Change:
-    return Change(f"{name} was told to redeploy, and continues by itself")
+    return Change(f"{name} was told to redeploy, and continues on its own")
 
 
 @deferred_work
@@ -150,7 +156,7 @@ def _redeploy(world: StepContext, report: Reporter, decided: RestoreTargets, pat
 
 
 def read_revision_before(decision: RestoreTargets, resource: Mapping[str, Any]) -> int | None:
-    """The latest revision when this restore requested the rollout; None if it has not."""
+    """Return the revision that was latest when this restore requested the rollout, or None if it has not."""
     reason = operators.redeployment_reason(resource)
     if not reason.startswith(f"recovery-{decision.stamp}-from-"):
         return None
@@ -159,7 +165,7 @@ def read_revision_before(decision: RestoreTargets, resource: Mapping[str, Any]) 
 
 
 def ask_for(decided: RestoreTargets, world: StepContext, report: Reporter, path: str) -> None:
-    """Request a rollout from one operator, unless already done."""
+    """Request a rollout from one operator, unless this restore has already done so."""
     resource = patiently(report, lambda: world.objects().get(path))
     if read_revision_before(decided, resource) is None:
         before = operators.parse_rollout(resource).latest
@@ -168,7 +174,7 @@ def ask_for(decided: RestoreTargets, world: StepContext, report: Reporter, path:
 
 
 def lacking(decided: RestoreTargets, operator: OperatorFacts) -> str:
-    """Why an operator is not stable; empty if it is."""
+    """Return why an operator is not stable, or "" if it is."""
     if not operator.available:
         return "is not available"
     if decided.off:
@@ -185,13 +191,18 @@ def expected_of(decided: RestoreTargets) -> frozenset[str]:
 def _check_redeployed(
     decision: RestoreTargets, context: StepContext, resource: Mapping[str, Any]
 ) -> CheckResult:
-    """The nodes have a revision from after the request. With a host off, only the stopped ones can."""
-    rollout, before = operators.parse_rollout(resource), read_revision_before(decision, resource) or 0
+    """Check that the nodes have a revision from after the request.
+
+    While a host is off, only the nodes that the restore stopped can have one.
+    """
+    rollout = operators.parse_rollout(resource)
+    before = read_revision_before(decision, resource) or 0
     if rollout.latest <= before:
-        return CheckResult(False, "The operator has yet to make a new revision.")
+        return CheckResult(False, "The operator has not created a new revision yet.")
     if not decision.off:
         return check_installed(decision, context, resource)
-    # Nodes without a pod come first. Then the installer waits for a dead one until its Node is deleted.
+    # Nodes without a pod come first. Then the installer waits for the host that is off until its Node is
+    # deleted.
     updated = {node.name for node in rollout.nodes if node.current > before}
     return CheckResult({master.node for master in decision.reached} <= updated, rollout.sentence)
 
@@ -199,7 +210,7 @@ def _check_redeployed(
 def check_installed(
     decision: RestoreTargets, context: StepContext, resource: Mapping[str, Any]
 ) -> CheckResult:
-    """Every host that the restore reached is at the latest revision."""
+    """Check that every host that the restore reached is at the latest revision."""
     rollout = operators.parse_rollout(resource)
     updated = {node.name for node in rollout.nodes if node.current == rollout.latest}
     return CheckResult(expected_of(decision) <= updated, rollout.sentence)
@@ -220,9 +231,9 @@ def joined(decided: RestoreTargets) -> Check:
         for name in sorted(wanted - set(vote)):
             row = rows.get(name)
             if row is None:
-                missing.append(f"{name} is not in the list yet")
+                missing.append(f"{name} is not in the member list yet")
             elif row.member.learner:
-                missing.append(f"{name} is a learner that catches up")
+                missing.append(f"{name} is a learner that is catching up")
             else:
                 missing.append(f"{name} {in_words(row.state)}")
         return CheckResult(False, f"{len(vote)} of {len(wanted)} members are healthy; {listed(missing)}.")
@@ -235,7 +246,7 @@ def _by_hand(decided: RestoreTargets) -> Step:
     return Step(
         key="by hand",
         title="Redeploy the control plane",
-        why="No kubeconfig is configured. Run these one after another. After each redeployment, wait until "
+        why="No kubeconfig is configured. Run these in order. After each redeployment, wait until "
         "NodeInstallerProgressing says AllNodesAtLatestRevision for a new revision.",
         action=make_manual_task(decided, *patches),
         gate=Gate(
@@ -249,7 +260,7 @@ def write_redeployment(decision: RestoreTargets, path: str) -> str:
 
 
 def make_manual_task(decision: RestoreTargets, *commands: str) -> ManualTask:
-    """``commands``, with those before and after them that let the operator roll out at all."""
+    """Return a manual task with ``commands``, and the commands around them that let the operator roll out."""
     first = [f"oc delete node {shlex.quote(master.node)}" for master in decision.off]
     last = []
     if decision.turns_guard_off:
@@ -260,5 +271,8 @@ def make_manual_task(decision: RestoreTargets, *commands: str) -> ManualTask:
 
 
 def ask_about_manual_task(decision: RestoreTargets, question: str) -> str:
-    """With a host off, the cluster cannot become stable before its rebuild."""
+    """Return the question to ask after a manual task.
+
+    While a host is off, the cluster cannot become stable, so only ask whether the commands were run.
+    """
     return "Have you run these commands?" if decision.off else question

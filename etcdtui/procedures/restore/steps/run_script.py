@@ -1,4 +1,4 @@
-"""Steps on the recovery host: verify and copy the backup, copy the present data, run the script."""
+"""The steps on the recovery host: verify and copy the backup, copy the current data, run the script."""
 
 from __future__ import annotations
 
@@ -54,9 +54,9 @@ from etcdtui.remote.etcd_data import read_position
 from etcdtui.shell import script
 from etcdtui.text import age, grouped, size
 
-ASK = 60.0  # seconds for a copy within a host to start
+ASK = 60.0  # seconds
 COPY = 900.0
-UPLOAD_RATE = 20 << 20  # bytes per second, for estimates
+UPLOAD_RATE = 20 << 20  # for time estimates
 READ_RATE = 200 << 20
 
 _COPY = script("restore/copy")
@@ -66,14 +66,14 @@ _SAFE = script("restore/safety_copy")
 
 
 def copy_to_host_steps(decided: RestoreDecision) -> tuple[Step, ...]:
-    """Steps before anything is stopped."""
+    """Return the steps that verify the backup and copy it to the host, before anything is stopped."""
     recovery, host = decided.recovery, decided.recovery.host
     upload = decided.size / UPLOAD_RATE
     return (
         Step(
             key="prove",
             title="Verify the backup again",
-            why="Its files may have changed since they were verified last.",
+            why="Its files may have changed since they were last verified.",
             action=LocalWork(_prove(decided)),
             skippable=False,
             estimate=5.0 + upload + decided.size / READ_RATE,
@@ -82,7 +82,7 @@ def copy_to_host_steps(decided: RestoreDecision) -> tuple[Step, ...]:
         Step(
             key="deliver",
             title=f"Copy the backup to {host}",
-            why="The script restores from a folder that holds these two files alone.",
+            why="The script restores from a directory that holds only these two files.",
             action=LocalWork(_deliver(decided)),
             host=host,
             prechecks=(right_host(recovery),),
@@ -95,7 +95,7 @@ def copy_to_host_steps(decided: RestoreDecision) -> tuple[Step, ...]:
 
 
 def safe_steps(decided: RestoreTargets) -> tuple[Step, ...]:
-    """Stop etcd on the recovery host and copy its data."""
+    """Return the steps that stop etcd on the recovery host and copy its data."""
     recovery, host = decided.recovery, decided.recovery.host
     data, safe = recovery.layout.at(recovery.layout.data), decided.safety_copy
     words = (
@@ -113,7 +113,7 @@ def safe_steps(decided: RestoreTargets) -> tuple[Step, ...]:
         Step(
             key="safe",
             title=f"Copy the data of {host}",
-            why=f"If the restore fails, this copy is put back ({size(decided.data_size)}).",
+            why=f"If the restore fails, this copy is used to undo it ({size(decided.data_size)}).",
             action=HostJob(
                 (*recovery.layout.sudo, *words),
                 directory=recovery.layout.at(recovery.layout.jobs),
@@ -134,7 +134,7 @@ def safe_steps(decided: RestoreTargets) -> tuple[Step, ...]:
 
 
 def run_steps(decided: RestoreDecision) -> tuple[Step, ...]:
-    """Steps after the other hosts have been stopped."""
+    """Return the steps that run once the other hosts have been stopped."""
     recovery, host = decided.recovery, decided.recovery.host
     return (
         *safe_steps(decided),
@@ -179,14 +179,14 @@ def _ask_to_restore(context: StepContext, decision: RestoreDecision) -> Gate:
 
 
 def _gate(decided: RestoreDecision, lost: str, now: float | None = None) -> Gate:
-    """Without ``now``, as in the plan, the backup's age is left out."""
+    """Return the gate before the script. Without ``now``, as in the plan, the backup's age is left out."""
     backup = decided.backup
     seconds = None if now is None else age_of(backup.taken or None, now)
     backup_age = "" if seconds is None else f"{age(seconds)} old, "
     return Gate(
         GateKind.PHRASE,
         decided.phrase,
-        f"Restore {decided.named} to {backup.when}? You lose {lost.rstrip('.')}.",
+        f"Restore {decided.named} to {backup.when}? You will lose {lost.rstrip('.')}.",
         facts=(
             ("Backup", f"{backup.stamp}, {backup_age}verified, revision {grouped(backup.revision)}"),
             ("Undo", f"{WriteKey.UNDO_RESTORE}, as long as the copied data is kept"),
@@ -200,7 +200,7 @@ def _gate(decided: RestoreDecision, lost: str, now: float | None = None) -> Gate
 
 
 def locate_backup(decided: RestoreDecision, context: StepContext) -> Path:
-    """The folder of its files on this machine, now or after the download."""
+    """Return the local directory of the backup's files, where they are now or will be after the download."""
     backup = decided.backup
     return context.backup_locations.locate(backup.home) if backup.host else Path(backup.directory)
 
@@ -219,44 +219,45 @@ def _prove(context: StepContext, report: Reporter, decided: RestoreDecision) -> 
         )
     proof = prove(
         folder / backup.snapshot.name,
-        progress=lambda done, total: report.moved(Moved(f"the proof of {backup.stamp}", done, total)),
+        progress=lambda done, total: report.moved(Moved(f"the verification of {backup.stamp}", done, total)),
         cancelled=report.cancelled.is_set,
     )
     resources = prove_resources(folder / backup.resources.name, cancelled=report.cancelled.is_set)
     for check in (*proof.checks, *resources.checks):
         report.say(f"{check.name}: {check.sentence}")
     if not proof.good:
-        return CheckResult(False, f"{proof.verdict} It is not restored.")
+        return CheckResult(False, f"{proof.verdict} It will not be restored.")
     if not resources.good:
-        return CheckResult(False, f"{resources.verdict} It is not restored.")
+        return CheckResult(False, f"{resources.verdict} It will not be restored.")
     told = (backup.snapshot.sha256, backup.resources.sha256)
     if (proof.sha256, resources.sha256) != told:
-        return CheckResult(False, f"The files in {folder} are not the ones of the manifest: another SHA-256.")
+        return CheckResult(False, f"The SHA-256 of the files in {folder} does not match the manifest.")
     whose = identify(proof.facts, RunningCluster(openshift=context.view().openshift))
     if whose.foreign:
         correct(folder / backup.snapshot.name, proof)  # so that no other plan uses it
-        return CheckResult(False, f"{backup.snapshot.name} is not restored. {whose.sentence}")
+        return CheckResult(False, f"{backup.snapshot.name} will not be restored. {whose.sentence}")
     return CheckResult(True, f"{proof.verdict} {resources.verdict}")
 
 
 @deferred_work
 def _deliver(context: StepContext, report: Reporter, decided: RestoreDecision) -> CheckResult:
     backup, recovery = decided.backup, decided.recovery
-    runner, sudo, folder = (
-        context.runner(recovery.host),
-        recovery.layout.sudo,
-        locate_backup(decided, context),
-    )
-    for file in backup.files if backup.host == recovery.host else ():
-        words = ("sh", "-c", _COPY, "etcdtui-copy", f"{backup.directory}/{file.name}", decided.folder)
-        runner.run((*sudo, *words), timeout=COPY)
+    runner = context.runner(recovery.host)
+    sudo = recovery.layout.sudo
+    folder = locate_backup(decided, context)
+    if backup.host == recovery.host:
+        for file in backup.files:
+            words = ("sh", "-c", _COPY, "etcdtui-copy", f"{backup.directory}/{file.name}", decided.folder)
+            runner.run((*sudo, *words), timeout=COPY)
     copy_to_host(runner, sudo, backup.files, folder, decided.folder, report)
     return exactly_the_pair(decided)(context)
 
 
 @precheck(Refusal.FILE_CHANGED)
 def exactly_the_pair(context: StepContext, decided: RestoreDecision) -> CheckResult:
-    """The folder on the recovery host contains the two verified files, unchanged, and nothing else."""
+    """Check that the directory on the recovery host holds the two verified files, unchanged, and nothing
+    else.
+    """
     recovery, host = decided.recovery, decided.recovery.host
     runner, sudo = context.runner(host), recovery.layout.sudo
     done = runner.run((*sudo, "sh", "-c", _LIST, "etcdtui-list", decided.folder), timeout=ASK)
@@ -266,7 +267,7 @@ def exactly_the_pair(context: StepContext, decided: RestoreDecision) -> CheckRes
         return CheckResult(
             False,
             f"{decided.folder} on {host} must hold exactly the two files of the backup. "
-            "Put that right, then try again.",
+            "Fix that, then try again.",
             code=Refusal.FILE_CHANGED,
         )
     for file in decided.backup.files:
@@ -279,15 +280,19 @@ def exactly_the_pair(context: StepContext, decided: RestoreDecision) -> CheckRes
     return CheckResult(True, f"The verified backup is in {decided.folder} on {host}.")
 
 
-# -- present data
+# -- current data
 
 
 def _copied(decided: RestoreTargets) -> Changed:
-    """The copy itself changes nothing; other files in the folder are moved, as the script's output shows."""
+    """Return a function that reports the changes of the safety copy step.
+
+    The copy itself changes nothing, but the script moves stray files out of the data directory and prints
+    each move.
+    """
     host = decided.recovery.host
 
     def changed(past: StepHistory) -> Iterable[Change]:
-        part = "" if past.succeeded else ", perhaps incomplete,"
+        part = "" if past.succeeded else ", possibly incomplete,"
         yield Change(f"a copy of its data{part} is in {decided.safety_copy}", host=host)
         for line in past.printed.splitlines():
             stray, to, folder = line.removeprefix("moving ").partition(" to ")
@@ -299,27 +304,27 @@ def _copied(decided: RestoreTargets) -> Changed:
 
 @precheck(Refusal.FILE_CHANGED)
 def safety_copy_matches(context: StepContext, decided: RestoreTargets) -> CheckResult:
-    """The safety copy exists, and matches the original data if that still exists."""
+    """Check that the safety copy exists, and that it matches the original data if that still exists."""
     recovery, host = decided.recovery, decided.recovery.host
     state = state_of(decided, recovery, context)
     if any(stray != decided.file_left_in_data_dir for stray in state.strays):
         return CheckResult(
             False,
-            f"{recovery.layout.at(recovery.layout.data)} on {host} holds other files than member. "
+            f"{recovery.layout.at(recovery.layout.data)} on {host} contains files other than member. "
             "Move them elsewhere, then try again.",
             code=Refusal.FILE_CHANGED,
         )
     if state.data and heard(context.output_of(SCRIPT_STEP)).restoring:
         return CheckResult(
             False,
-            f"{recovery.data} on {host} is already that of this restore: the script is not run over it. "
+            f"{recovery.data} on {host} already holds the restored data, so the script will not run again. "
             f"Stop here, then {WriteKey.UNDO_RESTORE} restores the old data.",
         )
     if state.kept and (state.data or not state.safe):
-        # The script would delete it, and an undo would take it for the data before this restore.
+        # The script would delete it, and an undo would mistake it for the data from before this restore.
         return CheckResult(
             False,
-            f"{decided.moved_data}/member on {host} is of an earlier restore, and in the way. "
+            f"{decided.moved_data}/member on {host} is left over from an earlier restore and is in the way. "
             "Move it elsewhere, then try again.",
             code=Refusal.FILE_CHANGED,
         )
@@ -340,7 +345,7 @@ def safety_copy_matches(context: StepContext, decided: RestoreTargets) -> CheckR
     except (NotFound, Damaged, Unreadable) as exc:
         # Unreadable data was copied as it is, and does not prevent a restore.
         return CheckResult(
-            True, f"A copy is in {decided.safety_copy}; what it holds cannot be read: {exc.message}"
+            True, f"A copy is in {decided.safety_copy}, but its contents cannot be read: {exc.message}"
         )
     if copy.position != data.position or copy.size != data.size:
         return CheckResult(
@@ -357,13 +362,13 @@ def safety_copy_matches(context: StepContext, decided: RestoreTargets) -> CheckR
 
 @deferred
 def ran_through(context: StepContext, decided: RestoreTargets, script: str) -> CheckResult:
-    """The script's output shows that it completed; exit code 0 alone proves nothing."""
+    """Check that the script's output shows that it completed. Exit code 0 alone is not enough."""
     told = heard(context.output_of(SCRIPT_STEP))
     host = decided.recovery.host
     if not told.restoring or told.trouble:
         why = told.trouble or "it never started the restore pod"
-        return CheckResult(False, f"{script} on {host} ended with exit code 0, but {why}. {told.sentence}")
-    return CheckResult(True, f"{script} on {host} is done. {told.sentence} etcd does not answer yet.")
+        return CheckResult(False, f"{script} on {host} exited with code 0, but {why}. {told.sentence}")
+    return CheckResult(True, f"{script} on {host} is done. {told.sentence} etcd is not responding yet.")
 
 
 def advise_new_plan() -> str:

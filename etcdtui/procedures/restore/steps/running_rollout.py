@@ -1,7 +1,7 @@
 """Keeps a restore or its undo from stopping hosts during a rollout of the etcd operator.
 
-The operator's installer writes etcd's manifest whatever lies there. So it can start a member that was just
-stopped, or replace the restore pod.
+The operator's installer writes etcd's manifest regardless of what is there. It can therefore start a member
+that was just stopped, or replace the restore pod.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from etcdtui.refusals import Refusal
 from etcdtui.text import clean, listed
 
 KEY = "no rollout"
-WAS_IDLE = "was_idle"  # its fact; missing if it was skipped, or an older run lacks the step
+WAS_IDLE = "was_idle"  # missing if the step was skipped, or an older run lacks it
 ASK_AFTER_SECONDS = 60.0  # soon, because a rollout that never ends may be the reason for the restore
 USUAL_SECONDS = 600.0
 
@@ -28,20 +28,22 @@ USUAL_SECONDS = 600.0
 def make_wait_step(decision: RestoreTargets) -> Step:
     return Step(
         key=KEY,
-        title="Wait until no rollout runs",
+        title="Wait until no rollout is running",
         why="An installer of the etcd operator would start a stopped member again.",
         verify=Goal(
             _check_no_rollout(decision),
             ASK_AFTER_SECONDS,
             USUAL_SECONDS,
-            "Keep waiting. If the rollout is stuck, skip this; a running installer is still checked for.",
+            "Keep waiting. If the rollout is stuck, skip this; etcdtui still checks for a running installer.",
         ),
         added_later=True,
     )
 
 
 def _list_hosts(decision: RestoreTargets) -> list[Master]:
-    """In the order in which they are stopped. An undo has the recovery host among the others."""
+    """List the hosts in the order in which they are stopped. In an undo, the others include the recovery
+    host.
+    """
     return list(dict.fromkeys((*decision.reached, decision.recovery)))
 
 
@@ -50,10 +52,11 @@ def _check_no_rollout(context: StepContext, decision: RestoreTargets) -> CheckRe
     hosts = _list_hosts(decision)
     try:
         pending = _describe_rollout(context.view(), hosts) or _describe_installers(context, decision, hosts)
-    except Unreachable as error:  # waiting would not help; the checks before each stop refuse
-        return CheckResult(True, f"Installers are checked for again before each stop. {error.message}")
+    # Waiting would not help. The checks before each stop will refuse.
+    except Unreachable as error:
+        return CheckResult(True, f"etcdtui checks for installers again before each stop. {error.message}")
     return CheckResult(
-        not pending, pending or "No installer of the etcd operator runs or is about to.", {WAS_IDLE: True}
+        not pending, pending or "No etcd operator installer is running or about to run.", {WAS_IDLE: True}
     )
 
 
@@ -61,10 +64,13 @@ def _check_no_rollout(context: StepContext, decision: RestoreTargets) -> CheckRe
 def check_no_installer(
     context: StepContext, decision: RestoreTargets, host: Master | None = None
 ) -> CheckResult:
-    """Right before etcd of ``host`` is stopped; without one, before the script, for all hosts."""
+    """Check that no installer can start etcd again.
+
+    This runs right before etcd on ``host`` is stopped or, without a host, for all hosts before the script.
+    """
     hosts = _list_hosts(decision)
     if host is not None and context.fact(KEY, WAS_IDLE):
-        # A rollout that waits for a host that is stopped already would never end.
+        # A rollout that waits for an already stopped host would never finish.
         rollout = _describe_rollout(context.view(), hosts[hosts.index(host) :])
         if rollout:
             return refuse_for_now(
@@ -73,12 +79,15 @@ def check_no_installer(
             )
     installers = _describe_installers(context, decision, [host] if host else hosts)
     if installers:
-        return refuse_for_now(f"{installers} It writes etcd's manifest, so it must end first.")
-    return CheckResult(True, "No installer of the etcd operator runs.")
+        return refuse_for_now(f"{installers} It writes etcd's manifest, so it must finish first.")
+    return CheckResult(True, "No etcd operator installer is running.")
 
 
 def _describe_rollout(view: ClusterView, hosts: Sequence[Master]) -> str:
-    """Without a quorum no installer starts, nor while the operator waits for another node."""
+    """Describe a rollout that is about to reach one of these hosts, or return "".
+
+    No installer starts without quorum, or while the operator is waiting for another node.
+    """
     facts = view.api.current(view.now, FRESH_API)
     if facts is None or not judge(view).quorum.present:
         return ""

@@ -1,7 +1,7 @@
-"""Fresh backup of the present state before anything is stopped, if a member still answers.
+"""Takes a fresh backup of the current state before anything is stopped, if a member still responds.
 
-Taken by the host's own script, which needs no quorum. If that is impossible the restore continues, because
-the data itself is kept on every host; if a planned backup is then skipped, the user confirms that.
+It uses the host's own script, which does not need quorum. If no backup is possible, the restore continues,
+because the data itself is kept on every host. If a planned backup has to be skipped, the user confirms that.
 """
 
 from __future__ import annotations
@@ -25,22 +25,22 @@ from etcdtui.shell import script
 from etcdtui.text import clean, size
 
 KEY, WITHOUT = "fresh", "without"
-LONGEST = 900  # seconds, because a snapshot from a hanging member would never end
+LONGEST = 900  # seconds; a snapshot from a hung member would never finish
 LOOK = 10.0  # seconds for querying every source again
-RESERVE = 64 << 20  # bytes of free space beyond the snapshot
+RESERVE = 64 << 20  # free space required beyond the snapshot
 
 _TAKE = script("restore/take_backup")
 
 
 def fresh_backup(looked: Survey) -> FreshBackup:
-    """The reachable running member with the newest data; without a host if there is none."""
+    """Choose the reachable, running member with the newest data. The result has no host if there is none."""
     view = looked.view
     reached = {h.name for h in view.hosts if h.link.problem is None and h.link.at is not None}
     living = [s for s in looked.survivors if s.running and s.host in reached]
     newest = best(living)
     if newest is None:
         return FreshBackup(
-            why="No etcd member answers, so no snapshot can be taken. The data on the disks is kept."
+            why="No etcd member responds, so no snapshot can be taken. The data on the disks is kept."
         )
     return FreshBackup(newest.host, newest.size)
 
@@ -55,7 +55,7 @@ def _fresh(decided: RestoreDecision) -> Step:
     fresh, master = decided.fresh, _master(decided)
     if master is None:
         why = "It may be needed if the restore fails."
-        result = CheckResult(True, fresh.why or "No etcd member answers.")
+        result = CheckResult(True, fresh.why or "No etcd member responds.")
         return Step(key=KEY, title=title, why=why, skip_if=lambda world: result)
     folder, layout = decided.fresh_folder, master.layout
     script = layout.at(layout.backup_script)
@@ -75,7 +75,7 @@ def _fresh(decided: RestoreDecision) -> Step:
         prechecks=(right_host(master),),
         skip_if=_cannot(decided, master),
         verify=Goal(taken(decided, master), 10.0),
-        cancel=f"The script stops. What it left in {folder} is no backup.",
+        cancel=f"The script stops. What it left in {folder} is not a usable backup.",
         estimate=10.0 + fresh.size / (50 << 20),
         changes=(Change(f"a fresh backup is in {folder}", host=master.host),),
         changed=lambda past: (_left(master, folder, past),),
@@ -83,12 +83,15 @@ def _fresh(decided: RestoreDecision) -> Step:
 
 
 def _left(master: Master, folder: str, past: StepHistory) -> Change:
-    part = "" if past.succeeded else ", perhaps incomplete,"
+    part = "" if past.succeeded else ", possibly incomplete,"
     return Change(f"a fresh backup{part} is in {folder}", host=master.host)
 
 
 def _without() -> Step:
-    """Confirmation if the planned backup was impossible: the user reads why before the cluster goes down."""
+    """Return the step that asks for confirmation if the planned backup was impossible.
+
+    This way, the user reads why before the cluster goes down.
+    """
 
     def tried(world: StepContext) -> CheckResult:
         passed = world.fact(KEY, "not_needed") is True
@@ -102,8 +105,8 @@ def _without() -> Step:
     return Step(
         key=WITHOUT,
         title="Continue without a fresh backup",
-        why="Asked only where none could be taken.",
-        gate=Gate(GateKind.CONFIRM, prompt="Asked only where none could be taken."),
+        why="You are asked only if none could be taken.",
+        gate=Gate(GateKind.CONFIRM, prompt="You are asked only if none could be taken."),
         ask=ask,
         skip_if=tried,
         skippable=False,
@@ -117,12 +120,12 @@ def _master(decided: RestoreDecision) -> Master | None:
 
 @deferred
 def _cannot(world: StepContext, decided: RestoreDecision, master: Master) -> CheckResult:
-    """The reason why no backup is possible now; the step is then skipped."""
+    """Pass, with the reason, if no backup is possible now. The step is then skipped."""
     kept = "No fresh backup is taken; the data on every host is kept."
     view = world.look_again(LOOK)
     endpoint = next((e for e in view.endpoints if e.url == master.client_url), None)
     if endpoint is None or endpoint.status.current(view.now, endpoint.fresh) is None:
-        return CheckResult(True, f"etcd on {master.host} has stopped answering. {kept}")
+        return CheckResult(True, f"etcd on {master.host} has stopped responding. {kept}")
     host = next((h for h in view.hosts if h.name == master.host), None)
     try:
         host_report = report(world, host) if host is not None else None
@@ -135,13 +138,13 @@ def _cannot(world: StepContext, decided: RestoreDecision, master: Master) -> Che
         need += decided.backup.size + decided.data_size + decided.backup.snapshot.size
     if free < need:
         folder = decided.fresh_folder
-        return CheckResult(True, f"{folder} needs {size(need)}, and {size(free)} are free. {kept}")
-    return CheckResult(False, f"{master.host} answers, and has the room for a fresh backup.")
+        return CheckResult(True, f"{folder} needs {size(need)}, but only {size(free)} is free. {kept}")
+    return CheckResult(False, f"{master.host} is responding, and has enough space for a fresh backup.")
 
 
 @deferred
 def taken(world: StepContext, decided: RestoreDecision, master: Master) -> CheckResult:
-    """Both files exist, and the snapshot matches its checksum."""
+    """Check that both files exist, and that the snapshot matches its checksum."""
     runner, sudo, folder = world.runner(master.host), master.layout.sudo, decided.fresh_folder
     sets = proof.list_folder(runner, sudo, folder).sets
     if not sets:
@@ -154,8 +157,8 @@ def taken(world: StepContext, decided: RestoreDecision, master: Master) -> Check
     if verification.checksum is False or verification.broken or not verification.entries:
         return CheckResult(False, f"The fresh backup in {folder} on {master.host} is damaged.")
     held = made.snapshot.size if made.snapshot else 0
-    fits = "its checksum is right" if verification.checksum else "its checksum could not be computed there"
-    return CheckResult(True, f"A fresh backup of {master.host} is there in {folder}: {size(held)}, {fits}.")
+    fits = "checksum verified" if verification.checksum else "checksum could not be computed there"
+    return CheckResult(True, f"A fresh backup of {master.host} is in {folder}: {size(held)}, {fits}.")
 
 
 def _explain(master: Master) -> Callable[[int, str], str]:
@@ -163,8 +166,8 @@ def _explain(master: Master) -> Callable[[int, str], str]:
         begin = f"No fresh backup could be taken on {master.host}: "
         end = " Nothing has been stopped. Try again, or skip it: the data on every host is kept."
         if status == 124:
-            return f"{begin}it was not done after {LONGEST // 60} min.{end}"
-        why = clean(causes.last_words(said), 200) or "the script said nothing"
+            return f"{begin}it did not finish within {LONGEST // 60} min.{end}"
+        why = clean(causes.last_words(said), 200) or "the script printed nothing"
         return f"{begin}{why} (exit code {status}).{end}"
 
     return words

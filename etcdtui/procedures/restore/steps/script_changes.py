@@ -1,5 +1,6 @@
-"""Changes made by OpenShift's restore scripts on the recovery host: expected
-ones, and those found in their output."""
+"""The changes that OpenShift's restore scripts make on the recovery host, as expected and as found in their
+output.
+"""
 
 from __future__ import annotations
 
@@ -13,28 +14,28 @@ from etcdtui.procedures.restore.decision import QuorumDecision, RestoreTargets
 from etcdtui.procedures.restore.script_output import ScriptProgress, heard
 from etcdtui.procedures.restore.steps.moved_files import DATA, data_moved, manifest_moved
 
-COPY_RATE = 100 << 20  # bytes per second for a copy within a host, for estimates
+COPY_RATE = 100 << 20  # for a copy within one host; used for time estimates
 
 
 def script_estimate(decided: RestoreTargets) -> float:
-    """Usual duration of the script, in seconds."""
+    """Return how long the script usually takes, in seconds."""
     return 180.0 + decided.data_size / COPY_RATE
 
 
 def script_changes(decided: RestoreTargets) -> tuple[Change, ...]:
-    """The changes of a completed script."""
+    """Return the changes that the script makes if it completes."""
     if isinstance(decided, QuorumDecision):
-        said = f"etcd continues in the old data; a copy of before is in {decided.previous_data}"
-        undo, recovery = f"the copy is put back by {WriteKey.UNDO_RESTORE} alone", decided.recovery
+        said = f"etcd keeps using the old data; a copy from before the restore is in {decided.previous_data}"
+        undo = f"only {WriteKey.UNDO_RESTORE} can move the copy back"
+        recovery = decided.recovery
         places = (decided.previous_data,)
         return (Change(said, undo, recovery.host, turn=DATA, path=recovery.data, places=places),)
     return (_data(decided), *_manifests(decided))
 
 
 def _data(decided: RestoreTargets) -> Change:
-    """A later restore may move it on; the safety copy stays."""
-    kept, copy = decided.previous_data, decided.copied_data
-    return data_moved(decided.recovery, kept, "the old data of etcd", later=copy)
+    """Declare the move of the old data. A later restore may move it again, but the safety copy stays."""
+    return data_moved(decided.recovery, decided.previous_data, "etcd's old data", later=decided.copied_data)
 
 
 def _manifests(decided: RestoreTargets) -> Iterator[Change]:
@@ -45,7 +46,7 @@ def _manifests(decided: RestoreTargets) -> Iterator[Change]:
 
 
 def changed_by_script(decided: RestoreTargets) -> Changed:
-    """The changes according to the script's output, as far as known."""
+    """Return a function that reports the script's changes, as far as its output shows them."""
 
     def changed(past: StepHistory) -> Iterable[Change]:
         progress, host = heard(past.printed), decided.recovery.host
@@ -55,10 +56,11 @@ def changed_by_script(decided: RestoreTargets) -> Changed:
             return
         ok = 0 in past.statuses
         moved = ok or bool(progress.stopped) or progress.destroyed
-        how = "was run" if ok else f"ended with exit code {past.statuses[-1]}"
-        words = (
-            f": {progress.sentence[0].lower()}{progress.sentence[1:-1]}" if moved else ", without a change"
-        )
+        how = "was run" if ok else f"exited with code {past.statuses[-1]}"
+        if moved:
+            words = f": {progress.sentence[0].lower()}{progress.sentence[1:-1]}"
+        else:
+            words = ", without changing anything"
         yield Change(f"{name} {how}{words}", host=host)
         if moved:
             yield from _moved(decided, progress, ok=ok)
@@ -67,14 +69,14 @@ def changed_by_script(decided: RestoreTargets) -> Changed:
 
 
 def _running(decided: RestoreTargets, name: str) -> Change:
-    said = f"{name} was started and may still run"
+    said = f"{name} was started and may still be running"
     if not isinstance(decided, QuorumDecision):
         said += (
             f"; it moves manifests to {decided.moved_manifests} and the old data to {decided.previous_data}"
         )
     return Change(
         said,
-        f"first resume this restore ({WriteKey.RESUME}), until the script has ended",
+        f"first resume this restore ({WriteKey.RESUME}) and let the script finish",
         decided.recovery.host,
     )
 

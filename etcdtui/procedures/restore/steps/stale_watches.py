@@ -1,4 +1,6 @@
-"""Stale watches of API clients: detected by comparing revisions, and by a watch from before the restore."""
+"""Detects whether API clients have stale watches, by comparing revisions and testing a watch from before the
+restore.
+"""
 
 from __future__ import annotations
 
@@ -16,20 +18,20 @@ from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.steps.check_etcd import seen_before
 from etcdtui.text import grouped
 
-LEAP = 200  # revisions: more than the restored etcd itself can write before it is checked
-LISTEN = 3  # seconds for the API to respond
+LEAP = 200  # more than the restored etcd can write by itself before it is checked
+LISTEN = 3  # how long to wait for the API to respond
 KEY: Final = "past"
 
-RELIST = "clients list again by themselves, or have missed nothing"
+RELIST = "clients relist automatically, or have missed nothing"
 
 
 @dataclass(frozen=True, slots=True)
 class StaleWatches:
-    """Revisions that decide whether clients may keep stale objects after the restore.
+    """The revisions that decide whether clients may keep stale objects after the restore.
 
-    ``began``: right after the restore, before any rollout. ``highest``: the highest before it, 0
-    if unknown. ``behind``: clients may keep objects that no longer exist. ``tried``: result of
-    the test watch, without a full stop.
+    ``start_revision`` is the revision right after the restore, before any rollout. ``highest_revision`` is
+    the highest one before the restore, or 0 if unknown. ``watch_message`` describes the result of the test
+    watch, without a full stop.
     """
 
     began: int
@@ -42,35 +44,36 @@ class StaleWatches:
     @property
     def sentence(self) -> str:
         began = f"revision {grouped(self.began)}" if self.began else "an unknown revision"
-        return f"etcd restarted at {began}, clients had seen {grouped(self.highest)} before"
+        return f"etcd restarted at {began}, and clients had seen {grouped(self.highest)}"
 
     @property
     def because(self) -> str:
         """Why clients may hold stale watches, or why not."""
         if not self.behind:
             if self.raised and self.answer is WatchResult.GONE:
-                return f"{self.tried}: clients list again"
+                return f"{self.tried}, so clients relist"
             return RELIST + (f"; {self.tried}" if self.answer is WatchResult.UNTRIED else "")
         if self.raised:
-            return f"it was raised above that, but {self.tried}: clients do not list again"
-        why = (
-            "new writes may reuse old revisions"
-            if self.began > self.highest
-            else "it was not raised above that"
-        )
+            return f"it was raised above that, but {self.tried}, so clients do not relist"
+        if self.began > self.highest:
+            why = "new writes may reuse old revisions"
+        else:
+            why = "it was not raised above that"
         if self.answer is WatchResult.GONE:
             return f"{why}; {self.tried}, which does not help clients that reconnected earlier"
         return f"{why}; {self.tried}" if self.tried else why
 
 
 def past_of(decided: RestoreTargets, world: StepContext) -> StaleWatches:
-    """Based on facts recorded by earlier steps, because rollouts
-    eventually write beyond every old revision."""
+    """Assess whether clients may have stale watches.
+
+    This uses facts recorded by earlier steps, because rollouts eventually write past every old revision.
+    """
     began, kept = (world.fact(key, "revision") or 0 for key in ("etcd", "safe"))
     highest = seen_before(decided, world)
     if isinstance(decided, RestoreDecision):
         given, whole = decided.backup.revision, False
-    else:  # a survivor's data: complete if it is the newest
+    else:  # A survivor's data is complete if it is the newest.
         given = kept or decided.highest_revision
         whole = 0 < highest <= given and not decided.accept
     raised = began > highest and began - given >= LEAP
@@ -83,12 +86,12 @@ def past_of(decided: RestoreTargets, world: StepContext) -> StaleWatches:
 
 
 def lost_by_now(decided: RestoreDecision, world: StepContext) -> str:
-    """What is lost, including anything written between the plan and the stop of etcd."""
+    """Describe what is lost, including anything written between planning and stopping etcd."""
     return describe_loss(decided, seen_before(decided, world))
 
 
 def describe_loss(decision: RestoreDecision, last_revision: int) -> str:
-    """What is lost of the writes up to ``last_revision``. It names no age, so it stays true."""
+    """Describe the writes up to ``last_revision`` that are lost. The text gives no age, so it stays true."""
     since = f"everything written since {decision.backup.when}"
     if not decision.counted or last_revision <= decision.backup.revision:
         return since
@@ -96,13 +99,13 @@ def describe_loss(decision: RestoreDecision, last_revision: int) -> str:
 
 
 def watch_step(decided: RestoreTargets) -> tuple[Step, ...]:
-    """Test a watch from before the restore."""
+    """Return the step that tests a watch from before the restore, or no step without an API."""
     if not decided.api:
         return ()
     step = Step(
         key=KEY,
-        title="Test a watch from before",
-        why="410 Gone makes clients list again; silence leaves them with stale objects.",
+        title="Test a pre-restore watch",
+        why="410 Gone makes clients relist. Silence leaves them with stale objects.",
         action=LocalWork(_listen(decided)),
         estimate=5.0,
         changes=(),
@@ -119,7 +122,7 @@ def _fact(answer: WatchResult) -> dict[str, str]:
 def _listen(world: StepContext, report: Reporter, decided: RestoreTargets) -> CheckResult:
     highest = past_of(decided, world).highest
     if not highest:
-        why = "no revision of before is known"
+        why = "no earlier revision is known"
         return CheckResult(
             True, f"A watch from before {WatchResult.UNTRIED}: {why}.", _fact(WatchResult.UNTRIED)
         )
@@ -129,5 +132,9 @@ def _listen(world: StepContext, report: Reporter, decided: RestoreTargets) -> Ch
         result, words = watches.answer(events)
     except EtcdTuiError as exc:
         return CheckResult(True, f"{begin} {WatchResult.UNTRIED}: {exc.message}", _fact(WatchResult.UNTRIED))
-    more = f" for {LISTEN} s" if result is WatchResult.SILENT else f" ({words})" if words else ""
+    more = ""
+    if result is WatchResult.SILENT:
+        more = f" for {LISTEN} s"
+    elif words:
+        more = f" ({words})"
     return CheckResult(True, f"{begin} {result}{more}.", _fact(result))

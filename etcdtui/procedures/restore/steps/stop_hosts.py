@@ -24,34 +24,34 @@ from etcdtui.refusals import Refusal
 from etcdtui.text import listed
 
 PATIENCE = {"etcd": 120.0, "kube-apiserver": 300.0}
-"""Seconds for the kubelet to end the containers: etcdctl takes half a minute, the API server two."""
+"""Seconds for the kubelet to stop a pod. etcdctl takes half a minute, and the API server two minutes."""
 OTHERS = 90.0
 USUAL = {"etcd": 40.0, "etcdctl": 40.0, "kube-apiserver": 150.0}
-"""Usual seconds until a container has ended. etcd took about 30 on a busy host."""
+"""The usual seconds until a container has stopped. etcd took about 30 on a busy host."""
 USUAL_OTHERS = 40.0
 ESTIMATE = {"etcd": 35.0, "kube-apiserver": 130.0}
 """Seconds to stop a pod, including the kubelet's delay."""
 ESTIMATE_OTHERS = 15.0
-EMPTY_FOLDER = "A new member must begin with an empty folder."
+EMPTY_FOLDER = "A new member must start with an empty data directory."
 
 WAYS_OUT = (
-    "Keep waiting, read its log on {host} (sudo crictl logs ID), or stop it there (sudo crictl stop ID): no "
-    "data is lost by that."
+    "Keep waiting, read its log on {host} (sudo crictl logs ID), or stop it there (sudo crictl stop ID), "
+    "which loses no data."
 )
 
 
 def usual(container: str) -> float:
-    """Usual seconds until a container has ended."""
+    """Return how many seconds a container usually takes to stop."""
     return USUAL.get(container, USUAL_OTHERS)
 
 
 def off_steps(decided: RestoreTargets) -> tuple[Step, ...]:
-    """A confirmation for each unreachable host that it is powered off."""
+    """Return a step for each unreachable host, in which the user confirms that it is powered off."""
     return tuple(
         Step(
             key=f"off {master.host}",
             title=f"Confirm that {master.host} is off",
-            why=f"{master.host} is unreachable: an etcd still running there would form a second cluster.",
+            why=f"{master.host} is unreachable. If etcd still ran there, it would form a second cluster.",
             host=master.host,
             gate=Gate(
                 GateKind.PHRASE,
@@ -67,26 +67,34 @@ def off_steps(decided: RestoreTargets) -> tuple[Step, ...]:
 
 
 def stop_steps(decided: RestoreTargets) -> tuple[Step, ...]:
-    """Stop all other hosts, one after another."""
+    """Return the steps that stop all other hosts, one at a time."""
     steps = (step for m in decided.reached for step in stop_host(decided, m, *list_stop_checks(decided, m)))
     return (goes_down(decided, "etcd and the API"), *steps)
 
 
 def everywhere(decided: RestoreTargets) -> str:
-    """The affected hosts in words: the others, then the recovery host."""
+    """Return the affected hosts as text: the others, then the recovery host."""
     return listed([m.host for m in (*decided.reached, decided.recovery)])
 
 
 def begin(title: str, why: str, gate: Gate, *prechecks: Check) -> Step:
-    """A separate step for the question: a step whose work is already done would skip it."""
+    """Return a step that only asks for confirmation.
+
+    It is a separate step because a step whose work is already done would skip its gate.
+    """
     return Step(key="begin", title=title, why=why, gate=gate, prechecks=prechecks, skippable=False)
 
 
 def goes_down(decided: RestoreTargets, stopped: str) -> Step:
-    """The confirmation before anything is stopped, even if only on the
-    recovery host; ``stopped`` says what."""
+    """Return the confirmation before anything is stopped, even if only on the recovery host.
+
+    ``components`` names what is stopped.
+    """
     name = decided.cluster
-    state = f"{name} is down until the end." if may_answer(decided) else f"{name} has no quorum already."
+    if may_answer(decided):
+        state = f"{name} will be down until the restore is complete."
+    else:
+        state = f"{name} has already lost quorum."
     gate = Gate(
         GateKind.PHRASE,
         decided.named,
@@ -98,30 +106,36 @@ def goes_down(decided: RestoreTargets, stopped: str) -> Step:
 
 
 def may_answer(decided: RestoreTargets) -> bool:
-    """Whether the cluster had quorum at planning time, or may have had; the user accepted that by typing."""
+    """Return whether the cluster had, or may have had, quorum at planning time.
+
+    If so, the user accepted that risk by typing a phrase.
+    """
     return any(ack.key in (ANSWERS, MAY_ANSWER) for ack in decided.accept)
 
 
 @precheck(Refusal.CLUSTER_RUNS)
 def still_lost(world: StepContext, decided: RestoreTargets, *, begun: bool = False) -> CheckResult:
-    """The quorum has not returned since the plan, or the user accepted a working cluster. ``begun``: other
-    hosts are already stopped, so an unknown quorum is accepted."""
+    """Check that quorum has not returned since planning, or that the user accepted restoring a working
+    cluster.
+
+    With ``stopping_started``, other hosts are already stopped, so an unknown quorum passes too.
+    """
     health = judge(world.view())
     if health.level is Level.NO_QUORUM:
         return CheckResult(True, f"etcd has no quorum. {health.sentence}")
     if may_answer(decided):
-        return CheckResult(True, f"{decided.cluster} may answer, which was accepted. {health.sentence}")
+        return CheckResult(True, f"You accepted that {decided.cluster} may have quorum. {health.sentence}")
     if health.level is Level.UNKNOWN and begun:
-        return CheckResult(True, f"No quorum is known. {health.sentence}")
+        return CheckResult(True, f"Quorum is unknown. {health.sentence}")
     if health.level is Level.UNKNOWN:
         return CheckResult(
             False,
-            "The quorum was lost when this was planned, and is not known at present: "
+            "Quorum was lost when this was planned, but its state is unknown now: "
             f"{health.sentence} Check the cluster, then plan again.",
         )
     return CheckResult(
         False,
-        f"The quorum has returned: nothing {'more ' if begun else ''}is stopped. {health.sentence} Plan "
+        f"Quorum has returned, so nothing {'more ' if begun else ''}will be stopped. {health.sentence} Plan "
         "again if a restore is still needed.",
     )
 
@@ -131,33 +145,41 @@ def list_stop_checks(decision: RestoreTargets, master: Master) -> tuple[Check, .
 
 
 def may_stop(decided: RestoreTargets, master: Master) -> Check:
-    """Last check before etcd of a host is stopped: after a crash and a resume, hours may have passed since
-    the confirmation, and the cluster may work again."""
+    """Return the last check before etcd on a host is stopped.
+
+    After a crash and a resume, hours may have passed since the confirmation, and the cluster may be working
+    again.
+    """
     first = master.host == (*decided.reached, decided.recovery)[0].host
     lost = still_lost(decided, begun=not first)
 
     def check(world: StepContext) -> CheckResult:
         if master.manifest("etcd") not in state_of(decided, master, world).manifests:
-            return CheckResult(True, f"etcd on {master.host} is being stopped already: its manifest is gone.")
+            return CheckResult(True, f"etcd on {master.host} is already stopping: its manifest is gone.")
         return lost(world)
 
     return check
 
 
 def stop_host(decided: RestoreTargets, master: Master, *first: Check, why: str = EMPTY_FOLDER) -> list[Step]:
-    """Stop one host: its pods in the documented order, then move its data away, for the reason ``why``.
-    ``first`` are checks right before the first pod."""
-    before = (first, *(() for _ in decided.pods[1:]))
-    pods = (stop_pod(decided, master, pod, *of) for pod, of in zip(decided.pods, before, strict=True))
-    return [*pods, move_data(decided, master, why)]
+    """Return the steps that stop one host's pods in the documented order, then move its data away.
+
+    ``first_prechecks`` run right before the first pod is stopped. ``why`` explains why the data is moved.
+    """
+    first_pod, *other_pods = decided.pods
+    return [
+        stop_pod(decided, master, first_pod, *first),
+        *(stop_pod(decided, master, pod) for pod in other_pods),
+        move_data(decided, master, why),
+    ]
 
 
 def move_data(decided: RestoreTargets, master: Master, why: str = EMPTY_FOLDER) -> Step:
-    """Move the data away, once nothing uses it."""
+    """Return the step that moves the data away, once nothing is using it."""
     kept, within, later = decided.data_aside(master), "", ""
     if master.host not in decided.beside:
         within = f" {stays_within(master.host, master.layout)}"
-        later = master.layout.old_data(f"restore-{decided.stamp}")  # by :leftovers
+        later = master.layout.old_data(f"restore-{decided.stamp}")  # where :leftovers moves it
     return Step(
         key=f"aside {master.host}",
         title=f"Move the data of {master.host}",
@@ -178,7 +200,7 @@ def move_data(decided: RestoreTargets, master: Master, why: str = EMPTY_FOLDER) 
 
 
 def stop_pod(decided: RestoreTargets, master: Master, pod: str, *also: Check) -> Step:
-    """The kubelet stops a pod without a manifest. ``also`` are checks right before that."""
+    """Return the step that stops a pod by moving its manifest away, after running ``extra_checks``."""
     aside = decided.manifest_aside(master, pod)
     stopped = pod_stopped(decided, master, pod)
     return Step(
