@@ -1,1 +1,1 @@
-"""Commands, output formats and protocols of etcd. No sockets."""
+"""Commands, output formats and protocols of etcd. Nothing in this package opens a socket."""

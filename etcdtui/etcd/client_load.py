@@ -1,4 +1,4 @@
-"""What clients read and write: large reads from etcd's log, and a sample of writes from a short watch."""
+"""Measure the load from clients: large reads from etcd's log, and a sample of writes from a short watch."""
 
 from __future__ import annotations
 
@@ -19,21 +19,21 @@ from etcdtui.text import clean
 WATCH_ALL: Final = Request("POST", "/v3/watch", b'{"create_request":{"key":"AA==","range_end":"AA=="}}')
 SAMPLE_WRITES, SAMPLE_BYTES = 300, 8 << 20
 
-# Lines may be cut, so they are not read as JSON. A later page of a list starts at some object, but each ends
-# behind the prefix, whose "/" is a "0" there.
+# Log lines may be truncated, so they are not parsed as JSON. The range of a paginated list can start at any
+# object, but it always ends at the prefix with its last "/" replaced by "0", so the pattern matches the end.
 _TIME = re.compile(r'"ts":"([^"]+)"')
 _RANGE = re.compile(r'range_end:\\"([^"\\]*)0\\".*range_response_count:(\d{1,12}) size:(\d{1,12})')
 
 
 def parse_resource(key: str) -> Resource:
-    """Of a key or a prefix, with the kind as the API calls it."""
+    """Return the resource that a key or prefix belongs to, with the kind as the API names it."""
     name = key_name(f"{key}-" if key.endswith("/") else key)
     namespace = "" if name.kind == "namespaces" else name.namespace
     return Resource(clean(name.kind or key, 64), clean(namespace, 64))
 
 
 def parse_slow_ranges(lines: Iterable[str], now: float | None) -> tuple[SlowRange, ...]:
-    """The slow reads of the last seconds before ``now``, the resource with the most bytes first."""
+    """Return the slow reads logged shortly before ``now``, starting with the resource with the most bytes."""
     answers: dict[Resource, list[tuple[int, int]]] = {}
     for line in lines:
         stamp, found = _TIME.search(line), _RANGE.search(line)
@@ -45,7 +45,10 @@ def parse_slow_ranges(lines: Iterable[str], now: float | None) -> tuple[SlowRang
 
 
 def sample_writes(body: Iterable[bytes]) -> WriteSample | None:
-    """Read the answer to ``WATCH_ALL`` up to the limits, keeping no value. Raises UnexpectedOutput."""
+    """Sample the response to ``WATCH_ALL_REQUEST`` up to the limits, without keeping any values.
+
+    Raises UnexpectedOutput.
+    """
     writes: Counter[str] = Counter()
     sizes: Counter[Resource] = Counter()
     for key, size in _parse_events(body):
@@ -62,12 +65,12 @@ def sample_writes(body: Iterable[bytes]) -> WriteSample | None:
 
 
 def _parse_events(body: Iterable[bytes]) -> Iterator[tuple[str, int]]:
-    """Key and bytes of each write."""
+    """Yield the key and the size in bytes of each write."""
     rest, read = b"", 0
     for data in body:
         *lines, rest = (rest + data).split(b"\n")
         for line in lines:
-            answer = json_shapes.table(json_shapes.load(line, "a watch"), "The answer to a watch")
+            answer = json_shapes.table(json_shapes.load(line, "a watch"), "The watch response")
             try:
                 for event in answer.get("result", {}).get("events", ()):
                     key = base64.b64decode(event["kv"]["key"])
@@ -76,6 +79,7 @@ def _parse_events(body: Iterable[bytes]) -> Iterator[tuple[str, int]]:
                         len(key) + len(event["kv"].get("value", "")) * 3 // 4,
                     )
             except (AttributeError, KeyError, TypeError, ValueError) as error:
-                raise UnexpectedOutput("The answer to a watch holds no events of etcd.") from error
-        if (read := read + len(data)) > SAMPLE_BYTES:
+                raise UnexpectedOutput("The watch response does not contain valid etcd events.") from error
+        read += len(data)
+        if read > SAMPLE_BYTES:
             return

@@ -1,4 +1,4 @@
-"""OpenShift's ClusterVersion object in etcd: its key, and its value."""
+"""Read OpenShift's ClusterVersion object from etcd."""
 
 from __future__ import annotations
 
@@ -15,17 +15,17 @@ from etcdtui.model.cluster_version import ClusterVersion
 from etcdtui.text import clean
 
 KEY: Final = b"/kubernetes.io/config.openshift.io/clusterversions/version"
-_LONGEST: Final = 60  # maximum characters of an ID or a version
+_LONGEST: Final = 60  # of an ID or a version
 
 
 def parse(resource: object) -> ClusterVersion:
-    """Parse the JSON object. Missing and invalid values are empty."""
+    """Parse the JSON object. Missing or invalid fields are left empty."""
     spec, status = (_table(_table(resource).get(part)) for part in ("spec", "status"))
     return ClusterVersion(_text(spec.get("clusterID")), _text(_table(status.get("desired")).get("version")))
 
 
 def parse_value(value: bytes) -> ClusterVersion:
-    """Parse the value in etcd, which is JSON as for every custom resource."""
+    """Parse the value stored in etcd, which is JSON like that of every custom resource."""
     try:
         return parse(json.loads(value))
     except (ValueError, RecursionError):
@@ -33,15 +33,15 @@ def parse_value(value: bytes) -> ClusterVersion:
 
 
 def argv(access: ClientAccess, url: str) -> tuple[str, ...]:
-    """Command that reads it from one member's own data, without a quorum."""
+    """Return the command that reads the object from one member's own data, which needs no quorum."""
     words = ("get", "--consistency=s", "--", KEY.decode())
     return commands.etcdctl(access, *words, endpoints=(url,), json=True, timeout="10s")
 
 
 def parse_printed(output: str) -> ClusterVersion:
-    """Parse the output of etcdctl; empty if the key does not exist. Raises UnexpectedOutput."""
-    answer = shapes.table(shapes.load(output, "etcdctl get"), "The answer of etcdctl get")
-    for row in shapes.rows(answer.get("kvs"), "The answer of etcdctl get"):
+    """Parse the output of etcdctl. The result is empty if the key does not exist. Raises UnexpectedOutput."""
+    answer = shapes.table(shapes.load(output, "etcdctl get"), "The output of etcdctl get")
+    for row in shapes.rows(answer.get("kvs"), "The output of etcdctl get"):
         value = shapes.word(shapes.table(row, "A key").get("value"), "value")
         try:
             return parse_value(base64.b64decode(value))

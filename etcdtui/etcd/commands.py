@@ -1,4 +1,4 @@
-"""Commands for etcd as argv tuples. Nothing is run or quoted here."""
+"""Build commands for etcd as argv tuples. Nothing is run or quoted here."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _IN_CONTAINER = (
     '"io.kubernetes.container.name=$name" --label io.kubernetes.pod.namespace=openshift-etcd | head -n 1); '
     '[ -z "$id" ] || exec "$0" exec "$id" "$@"; done; echo "no container of etcd runs here" >&2; exit 1'
 )
-# In the records of earlier versions. It also finds the containers of other pods.
+# Found in the journals of earlier versions. It wrongly matches the containers of other pods too.
 _IN_ANY_CONTAINER = (
     'for name in etcdctl etcd; do id=$("$0" ps -q --state Running --label '
     '"io.kubernetes.container.name=$name" | head -n 1); [ -z "$id" ] || exec "$0" exec "$id" "$@"; done; '
@@ -30,10 +30,10 @@ _IN_ANY_CONTAINER = (
 
 @dataclass(frozen=True, slots=True)
 class ClientAccess:
-    """How etcdctl runs on a host, and with which client certificate.
+    """How etcdctl runs on a host, and which client certificate it uses.
 
-    ``container``: the container to run it in. Its environment then sets the certificate, because
-    the host's paths do not exist inside.
+    If ``container`` is set, etcdctl runs in that container. The certificate then comes from the container's
+    environment, because the host's paths do not exist inside it.
     """
 
     ca: str = ""
@@ -48,7 +48,7 @@ class ClientAccess:
 
     @property
     def lasting(self) -> ClientAccess:
-        """For commands that are shown first and run later: each rollout changes the container's ID."""
+        """A copy for commands that are shown now and run later, since a rollout changes the container ID."""
         return replace(self, by_name=True)
 
 
@@ -59,10 +59,10 @@ def etcdctl(
     json: bool = False,
     timeout: str | None = COMMAND_TIMEOUT,
 ) -> tuple[str, ...]:
-    """An etcdctl command. ``endpoints`` defaults to those of ``access``.
+    """Build an etcdctl command. ``endpoints`` defaults to those of ``access``.
 
-    etcdctl fails if an option is set both by a flag and in the environment, so variables
-    for the flags used here are unset.
+    etcdctl fails if an option is set both by a flag and in the environment, so the variables for the flags
+    used here are unset.
     """
     where = tuple(access.endpoints if endpoints is None else endpoints)
     head = access.sudo
@@ -90,14 +90,14 @@ def etcdctl(
 
 
 def _inside(access: ClientAccess) -> tuple[str, ...]:
-    """Prefix that runs a command in the container."""
+    """Return the prefix that runs a command in the container."""
     if access.by_name:
         return (*access.sudo, "sh", "-c", _IN_CONTAINER, access.crictl)
     return (*access.sudo, access.crictl, "exec", access.container)
 
 
 def correct_script(word: str) -> str:
-    """A word of a recorded command; a script that an earlier version got wrong is replaced."""
+    """Return an argument of a recorded command, replacing the faulty script of an earlier version."""
     return _IN_CONTAINER if word == _IN_ANY_CONTAINER else word
 
 
@@ -123,7 +123,7 @@ def member_list_json(access: ClientAccess, endpoints: Sequence[str] | None = Non
 def member_remove(
     access: ClientAccess, member_id: int, endpoints: Sequence[str] | None = None
 ) -> tuple[str, ...]:
-    """etcdctl expects the ID in hex without padding."""
+    """Build ``member remove``. etcdctl expects the ID in hex without padding."""
     return etcdctl(access, "member", "remove", format(member_id, "x"), endpoints=endpoints, timeout="10s")
 
 
@@ -135,25 +135,31 @@ def member_add(
     learner: bool,
     endpoints: Sequence[str] | None = None,
 ) -> tuple[str, ...]:
-    """ETCD_INITIAL_CLUSTER in its output lacks the names of members that never
-    started, so it must be built separately."""
-    words = ("member", "add", name, f"--peer-urls={','.join(peer_urls)}", *(("--learner",) * learner))
+    """Build ``member add``.
+
+    The ETCD_INITIAL_CLUSTER that it prints lacks the names of members that never started, so the caller must
+    build that value separately.
+    """
+    learner_flags = ("--learner",) if learner else ()
+    words = ("member", "add", name, f"--peer-urls={','.join(peer_urls)}", *learner_flags)
     return etcdctl(access, *words, endpoints=endpoints, timeout="10s")
 
 
 def member_promote(
     access: ClientAccess, member_id: int, endpoints: Sequence[str] | None = None
 ) -> tuple[str, ...]:
-    """Promote a learner to a voter. With authentication enabled, older
-    versions need the leader's endpoint."""
+    """Build the command that promotes a learner to a voter.
+
+    With authentication enabled, older versions of etcd need the leader's endpoint.
+    """
     return etcdctl(access, "member", "promote", format(member_id, "x"), endpoints=endpoints, timeout="10s")
 
 
 def move_leader(access: ClientAccess, member_id: int, leader: str) -> tuple[str, ...]:
-    """``leader``: client URL of the present leader, which has to transfer the leadership itself.
+    """Build ``move-leader``. It is sent to the current leader, which has to hand over leadership itself.
 
-    Up to 3.4.20 and 3.5.4 this etcdctl command reads its environment twice and reports a conflict with
-    itself. So the certificate is given by flags even in the container.
+    Up to 3.4.20 and 3.5.4, this etcdctl command reads its environment twice and reports a conflict with
+    itself. The certificate is therefore passed as flags, even in the container.
     """
     argv = etcdctl(access, "move-leader", format(member_id, "x"), endpoints=(leader,), timeout="10s")
     if not access.container:
@@ -171,20 +177,20 @@ def alarm_disarm(access: ClientAccess, endpoints: Sequence[str] | None = None) -
 
 
 def defragment(access: ClientAccess, endpoint: str, timeout: str = "120s") -> tuple[str, ...]:
-    """For one member at a time, because it does not respond during its defragmentation."""
+    """Build ``defrag`` for a single member, because a member does not respond while it is defragmented."""
     return etcdctl(access, "defrag", endpoints=(endpoint,), timeout=timeout)
 
 
 def compact(
     access: ClientAccess, revision: int, endpoints: Sequence[str] | None = None, timeout: str = "1800s"
 ) -> tuple[str, ...]:
-    """Discard older revisions than ``revision``; returns when the pages are free."""
+    """Build the command that discards revisions before ``revision`` and waits until the pages are free."""
     words = ("compaction", "--physical", str(revision))
     return etcdctl(access, *words, endpoints=endpoints, timeout=timeout)
 
 
 def get_at(access: ClientAccess, revision: int, endpoints: Sequence[str] | None = None) -> tuple[str, ...]:
-    """Read a key, which need not exist, at ``revision``: fails if that is compacted."""
+    """Build a read at ``revision``, which fails if that revision is compacted. The key need not exist."""
     return etcdctl(access, "get", "health", f"--rev={revision}", endpoints=endpoints, timeout="10s")
 
 
@@ -208,12 +214,11 @@ def openssl_pipe(
     sudo: Sequence[str] = ("sudo", "-n"),
     openssl: str = "openssl",
 ) -> tuple[str, ...]:
-    """TLS connection to etcd over standard input and output.
+    """Build the command that opens a TLS connection to etcd over standard input and output.
 
-    The private key stays on the host. The server certificate must be valid for ``address``, and only
-    ``ca`` is trusted. ``-no_ign_eof`` after ``-quiet`` ends openssl
-    with its input, so it does not outlive the SSH channel. ``-nocommands`` keeps input that starts
-    with Q or R from being read as a command.
+    The private key stays on the host. The server certificate must be valid for ``address``, and only ``ca``
+    is trusted. ``-no_ign_eof`` after ``-quiet`` makes openssl exit when its input ends, so it does not
+    outlive the SSH channel. ``-nocommands`` keeps input that starts with Q or R from being read as a command.
     """
     bare = address.strip("[]")
     check = "-verify_ip" if is_address(bare) else "-verify_hostname"
@@ -241,13 +246,13 @@ def openssl_pipe(
 
 
 def authority(address: str, port: int) -> str:
-    """``address:port``, with brackets around an IPv6 address."""
+    """Return ``address:port``, with brackets around an IPv6 address."""
     bare = address.strip("[]")
     return f"[{bare}]:{port}" if ":" in bare else f"{bare}:{port}"
 
 
 def is_address(name: str) -> bool:
-    """Whether it is an IPv4 or IPv6 address."""
+    """Return whether ``name`` is an IPv4 or IPv6 address."""
     try:
         ipaddress.ip_address(name.partition("%")[0])
     except ValueError:

@@ -1,4 +1,4 @@
-"""Parses the output of etcdctl into model facts."""
+"""Parse the output of etcdctl into model objects."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ _SECONDS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "us": 1e-6, "µs": 1e-
 
 @dataclass(frozen=True, slots=True)
 class EndpointHealth:
-    """An entry of ``endpoint health``. ``took``: seconds including TCP and TLS set-up, not a latency."""
+    """An entry of ``endpoint health``.
+
+    ``took`` is in seconds and includes the TCP and TLS handshakes, so it is not a latency.
+    """
 
     endpoint: str
     healthy: bool
@@ -27,9 +30,9 @@ class EndpointHealth:
 
 @dataclass(frozen=True, slots=True)
 class EndpointHash:
-    """Hash of one member's keys with its revision and the last compacted revision.
+    """The hash of one member's keys, with its revision and the last compacted revision.
 
-    Hashes are comparable only if both revisions are equal.
+    Two hashes are comparable only if both revisions are equal.
     """
 
     endpoint: str
@@ -39,12 +42,12 @@ class EndpointHash:
 
 
 def member_list(output: str) -> MemberList:
-    """Parse ``member list -w json``. Raises UnexpectedOutput, as all parsers here."""
+    """Parse ``member list -w json``. Raises UnexpectedOutput, like every parser in this module."""
     return shapes.member_list(shapes.load(output, "etcdctl member list"))
 
 
 def endpoint_statuses(output: str) -> dict[str, EndpointStatus]:
-    """Parse ``endpoint status -w json``, by endpoint. Members that did not respond are missing."""
+    """Parse ``endpoint status -w json``, keyed by endpoint. Members that did not respond are left out."""
     entries = shapes.rows(shapes.load(output, "etcdctl endpoint status"), "The endpoint status")
     found: dict[str, EndpointStatus] = {}
     for item in entries:
@@ -71,7 +74,7 @@ def alarm_list(output: str) -> tuple[Alarm, ...]:
 
 
 def duration(text: str) -> float | None:
-    """A Go duration in seconds, for example 5.2ms, 1m2.5s or 812µs; None if invalid."""
+    """Return the seconds in a Go duration such as 5.2ms, 1m2.5s or 812µs, or None if it is invalid."""
     total, at = 0.0, 0
     while match := _DURATION_PART.match(text, at):
         total += float(match[1]) * _SECONDS[match[2]]
@@ -83,7 +86,7 @@ def _health(item: object) -> EndpointHealth:
     entry = shapes.table(item, "An entry of the endpoint health")
     endpoint = shapes.word(entry.get("endpoint"), "endpoint")
     if not endpoint or not isinstance(entry.get("health"), bool):
-        raise UnexpectedOutput("An entry of the endpoint health names no endpoint or no health.")
+        raise UnexpectedOutput("An entry of the endpoint health is missing its endpoint or health field.")
     return EndpointHealth(
         endpoint,
         entry["health"],

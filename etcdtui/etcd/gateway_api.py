@@ -1,6 +1,6 @@
-"""etcd's gRPC gateway: requests over HTTP/1.1, and parsers for the responses.
+"""Build HTTP/1.1 requests for etcd's gRPC gateway and parse the responses.
 
-It uses the client port, unless ``--listen-client-http-urls`` sets another one.
+The gateway listens on the client port, unless ``--listen-client-http-urls`` sets another one.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _NOT_SERVED = frozenset({404, 405, 415, 426})
 
 
 class GatewayError(EtcdTuiError):
-    """An error response of etcd: HTTP ``status``, gRPC ``code``, and its message ``said``."""
+    """An error response from etcd, with its HTTP ``status``, gRPC ``code`` and ``etcd_message``."""
 
     def __init__(self, what: str, status: int, code: int, said: str) -> None:
         words = clean(said.strip(), 200) or _GRPC.get(code, "no reason given")
@@ -31,7 +31,7 @@ class GatewayError(EtcdTuiError):
 
     @property
     def fault(self) -> Fault:
-        """Kind of failure, derived from the message."""
+        """The kind of failure, derived from the message."""
         said = self.said.lower()
         if "no leader" in said or "leader changed" in said:
             return Fault.NO_LEADER
@@ -45,42 +45,44 @@ class GatewayError(EtcdTuiError):
 
 
 def status() -> Request:
-    """A member's own status; needs no quorum."""
+    """Build a request for a member's own status, which needs no quorum."""
     return _post("/v3/maintenance/status", {})
 
 
 def member_list() -> Request:
-    """The member list as this member knows it."""
+    """Build a request for the member list as this member knows it."""
     return _post("/v3/cluster/member/list", {})
 
 
 def linearizable_read() -> Request:
-    """A read that needs the quorum; the key need not exist. ``endpoint health`` uses the same."""
+    """Build a read that needs quorum, as ``endpoint health`` does. The key need not exist."""
     return _range(serializable=False)
 
 
 def serializable_read() -> Request:
-    """A read of this member's own data, without the others."""
+    """Build a read that a member answers from its own data, without contacting the others."""
     return _range(serializable=True)
 
 
 def version() -> Request:
-    """The cheapest check for a response; needs no quorum."""
+    """Build the cheapest request that checks for a response. It needs no quorum."""
     return Request("GET", "/version")
 
 
 def unknown_page() -> Request:
-    """Answered with 404 without any lock. From 3.6 on even /version waits for a commit of the database."""
+    """Build a request for an unknown page, which etcd answers with 404 without taking any lock.
+
+    Since 3.6, even /version waits for a database commit.
+    """
     return Request("GET", "/etcdtui-ping")
 
 
 def metrics() -> Request:
-    """The metrics page."""
     return Request("GET", "/metrics")
 
 
 def parse_status(response: Response) -> EndpointStatus:
-    """Raises GatewayError, NoGateway, UnexpectedOutput, as all parsers here."""
+    """Parse a status. Like every parser here, raises GatewayError, NoGateway or UnexpectedOutput."""
     return shapes.endpoint_status(json_of(response, "the status request"))
 
 
@@ -89,19 +91,19 @@ def parse_member_list(response: Response) -> MemberList:
 
 
 def check_read(response: Response) -> None:
-    """Raises unless the read succeeded, with or without a key.
+    """Check that the read succeeded, whether or not it found a key.
 
     "Permission denied" counts as success, as in ``etcdctl endpoint health``, because the quorum took part.
     """
     if response.status == 403 and b"permission denied" in response.body:
         return
-    answer = shapes.table(json_of(response, "the read"), "The answer to the read")
+    answer = shapes.table(json_of(response, "the read"), "The response to the read")
     if "header" not in answer:
-        raise UnexpectedOutput("The answer to the read has no header.")
+        raise UnexpectedOutput("The response to the read has no header.")
 
 
 def parse_metrics(response: Response) -> bytes:
-    """Body of the metrics page, for ``metrics.scrape``."""
+    """Return the body of the metrics page, for ``metrics.parse_scrape``."""
     if response.status != 200:
         raise _refusal(response, "the metrics page")
     return response.body
@@ -119,14 +121,14 @@ def _range(*, serializable: bool) -> Request:
 
 
 def json_of(response: Response, what: str) -> Any:
-    """JSON of the response to ``what``. Raises GatewayError, NoGateway, UnexpectedOutput."""
+    """Return the JSON body of a response. Raises GatewayError, NoGateway or UnexpectedOutput."""
     if response.status != 200:
         raise _refusal(response, what)
     return shapes.load(response.body, what)
 
 
 def _refusal(response: Response, what: str) -> EtcdTuiError:
-    """Error for an unsuccessful response, with etcd's own message if the body has one."""
+    """Return the error for an unsuccessful response, with etcd's own message if the body has one."""
     try:
         body = json.loads(response.body)
     except (ValueError, RecursionError):
@@ -142,6 +144,6 @@ def _refusal(response: Response, what: str) -> EtcdTuiError:
     if response.status in _NOT_SERVED:
         return NoGateway(
             f"{what[0].upper()}{what[1:]} is not served there: {response.status} {message}.",
-            "etcd may serve HTTP on another port, or have its gateway switched off.",
+            "etcd may serve HTTP on another port, or its gateway may be disabled.",
         )
     return UnexpectedOutput(f"{what[0].upper()}{what[1:]} was answered with {response.status}: {message}.")

@@ -1,4 +1,4 @@
-"""HTTP/1.1 encoder and parser for pipelined requests on one connection. No sockets."""
+"""An HTTP/1.1 encoder and parser for pipelined requests on one connection. It opens no sockets."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ _NAME = re.compile(rb"[!#$%&'*+\-.^_`|~0-9A-Za-z]+\Z")
 
 
 class NoGateway(UnexpectedOutput):
-    """The port does not speak HTTP/1.1, or has no JSON gateway of etcd."""
+    """The port does not speak HTTP/1.1, or does not serve etcd's JSON gateway."""
 
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """An HTTP request. ``body`` None: no body."""
+    """An HTTP request. ``body`` is None if it has no body."""
 
     method: str
     path: str
@@ -53,15 +53,15 @@ def _encoded(request: Request, host: str) -> bytes:
     if request.body is not None:
         head += ["Content-Type: application/json", f"Content-Length: {len(request.body)}"]
     if any("\r" in line or "\n" in line for line in head):
-        raise ValueError("a request line or header must not contain a line end")
+        raise ValueError("a request line or header must not contain a line break")
     return "\r\n".join([*head, "", ""]).encode("ascii") + (request.body or b"")
 
 
 class ResponseParser:
-    """Incremental parser for HTTP responses in arbitrary pieces.
+    """An incremental parser for HTTP responses that arrive in arbitrary pieces.
 
-    After invalid data ``failure`` is set: responses completed before it are
-    still returned, further data raises it.
+    Invalid data sets ``failure``. Responses completed before that point are still returned, and any further
+    data raises the failure.
     """
 
     def __init__(self) -> None:
@@ -82,7 +82,7 @@ class ResponseParser:
         return self._state == self._head and not self._buffer
 
     def feed(self, data: bytes) -> list[Response]:
-        """Responses completed by ``data``. Raises UnexpectedOutput if earlier data was invalid."""
+        """Return the responses that ``data`` completes. Raises UnexpectedOutput after invalid data."""
         if self.failure is not None:
             raise self.failure
         self._buffer += data
@@ -98,7 +98,7 @@ class ResponseParser:
         return done
 
     def take_part(self) -> Response:
-        """Remove what has arrived of a successful response's body, so that it may have any length."""
+        """Remove and return the body of a successful response so far, so that it can be any length."""
         if self._status != 200:
             return Response(200)
         part = Response(200, self._headers, bytes(self._body))
@@ -106,14 +106,14 @@ class ResponseParser:
         return part
 
     def end(self) -> list[Response]:
-        """End of the connection: completes a response without a length, raises for a truncated one."""
+        """Handle the end of the connection: complete a response without a length, or raise if truncated."""
         if self.failure is not None:
             raise self.failure
         done: list[Response] = []
         if self._state == self._until_end:
             self._finish(done)
         elif not self.idle:
-            self.failure = UnexpectedOutput("The connection ended in the middle of an answer.")
+            self.failure = UnexpectedOutput("The connection closed in the middle of a response.")
             raise self.failure
         return done
 
@@ -126,7 +126,7 @@ class ResponseParser:
         end = buffer.find(b"\r\n\r\n", 0, HEAD_LIMIT + 4)
         if end < 0:
             if len(buffer) > HEAD_LIMIT:
-                raise UnexpectedOutput("The head of an answer does not end.")
+                raise UnexpectedOutput("The headers of a response are too long.")
             return False
         first, *rest = bytes(buffer[:end]).split(b"\r\n")
         del buffer[: end + 4]
@@ -137,7 +137,7 @@ class ResponseParser:
         status = int(match[1])
         if status < 200:
             if status == 101:
-                raise UnexpectedOutput("The server changed to another protocol unasked.")
+                raise UnexpectedOutput("The server unexpectedly switched to another protocol.")
             return True
         self._status, self._headers = status, headers
         self._body.clear()
@@ -145,7 +145,7 @@ class ResponseParser:
         return True
 
     def _body_state(self, done: list[Response]) -> _State:
-        """Parser state for the body of the present response; an empty body completes it."""
+        """Return the parser state for the body of the current response. An empty body completes it."""
         fields = dict(reversed(self._headers))
         if "close" in fields.get("connection", "").lower():
             self.closing = True
@@ -156,12 +156,12 @@ class ResponseParser:
         if coding == "chunked":
             return self._chunk_size
         if coding:
-            raise UnexpectedOutput(f"An answer has the unknown coding {clean(coding, 40)!r}.")
+            raise UnexpectedOutput(f"A response has the unknown transfer encoding {clean(coding, 40)!r}.")
         if length is None:
             self.closing = True
             return self._until_end
         if not (length.isascii() and length.isdigit() and len(length) <= 12) or int(length) > BODY_LIMIT:
-            raise UnexpectedOutput(f"An answer has the length {clean(length, 40)!r}.")
+            raise UnexpectedOutput(f"A response has the invalid length {clean(length, 40)!r}.")
         self._wanted = int(length)
         if self._wanted:
             return self._sized
@@ -186,10 +186,10 @@ class ResponseParser:
             return False
         match = _CHUNK_SIZE.match(line)
         if match is None:
-            raise UnexpectedOutput("A chunk of an answer has no readable size.")
+            raise UnexpectedOutput("A chunk of a response has an invalid size.")
         self._wanted = int(match[1], 16)
         if self._wanted > BODY_LIMIT:
-            raise UnexpectedOutput("A chunk of an answer is too large.")
+            raise UnexpectedOutput("A chunk of a response is too large.")
         self._state = self._chunk if self._wanted else self._trailer
         return True
 
@@ -201,7 +201,7 @@ class ResponseParser:
         if len(self._buffer) < 2:
             return False
         if self._buffer[:2] != b"\r\n":
-            raise UnexpectedOutput("A chunk of an answer is longer than it says.")
+            raise UnexpectedOutput("A chunk of a response is longer than its declared size.")
         del self._buffer[:2]
         self._state = self._chunk_size
         return True
@@ -213,13 +213,13 @@ class ResponseParser:
         if line:
             self._trailers += 1
             if self._trailers > 100:
-                raise UnexpectedOutput("The trailer of an answer does not end.")
+                raise UnexpectedOutput("The trailer of a response is too long.")
             return True
         self._finish(done)
         return True
 
     def _take(self, count: int) -> bool:
-        """Move up to ``count`` buffered bytes to the body; returns whether all were available."""
+        """Move up to ``count`` buffered bytes to the body, and return whether all were available."""
         piece = self._buffer[:count]
         self._body += piece
         del self._buffer[: len(piece)]
@@ -230,7 +230,7 @@ class ResponseParser:
         end = self._buffer.find(b"\r\n", 0, _LINE_LIMIT + 2)
         if end < 0:
             if len(self._buffer) > _LINE_LIMIT:
-                raise UnexpectedOutput("A line of an answer does not end.")
+                raise UnexpectedOutput("A line of a response is too long.")
             return None
         line = bytes(self._buffer[:end])
         del self._buffer[: end + 2]
@@ -238,7 +238,7 @@ class ResponseParser:
 
     def _bounded(self) -> None:
         if len(self._body) > BODY_LIMIT:
-            raise UnexpectedOutput(f"An answer is longer than {BODY_LIMIT // 1024 // 1024} MiB.")
+            raise UnexpectedOutput(f"A response is longer than {BODY_LIMIT // 1024 // 1024} MiB.")
 
     def _finish(self, done: list[Response]) -> None:
         done.append(Response(self._status, self._headers, bytes(self._body)))
@@ -250,14 +250,14 @@ class ResponseParser:
     def _header(self, line: bytes) -> tuple[str, str]:
         name, colon, value = line.partition(b":")
         if not colon or not _NAME.match(name):
-            raise UnexpectedOutput("An answer has a header that cannot be read.")
+            raise UnexpectedOutput("A response has a malformed header.")
         return name.decode("ascii").lower(), value.strip(b" \t").decode("latin-1")
 
     def _garbage(self, start: bytes) -> UnexpectedOutput:
         said = clean(start.decode("latin-1"), 40)
         if not self.answered:
             return NoGateway(
-                f"The port does not speak HTTP/1.1; its answer begins with {said!r}.",
-                "etcd may be set up for gRPC only there.",
+                f"The port does not speak HTTP/1.1; its response begins with {said!r}.",
+                "etcd may be configured to serve only gRPC on that port.",
             )
-        return UnexpectedOutput(f"Bytes that are no HTTP came after an answer: {said!r}.")
+        return UnexpectedOutput(f"A response was followed by data that is not HTTP: {said!r}.")

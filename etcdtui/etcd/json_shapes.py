@@ -22,55 +22,55 @@ _ALARMS = {0: "NONE", 1: "NOSPACE", 2: "CORRUPT"}
 
 @dataclass(frozen=True, slots=True)
 class Alarm:
-    """An alarm of one member: NOSPACE or CORRUPT. It stops writes to the whole cluster."""
+    """An alarm raised by one member, NOSPACE or CORRUPT. It blocks writes to the whole cluster."""
 
     member_id: int
     kind: str
 
 
 def load(text: str | bytes, what: str) -> Any:
-    """Parse the JSON of ``what``. Raises UnexpectedOutput for invalid JSON."""
+    """Parse the JSON response to ``request_name``. Raises UnexpectedOutput if it is invalid."""
     try:
         return json.loads(text)
     except (ValueError, RecursionError) as exc:
         said = text if isinstance(text, str) else text.decode("utf-8", "replace")
         shown = f"it begins with {clean(said.strip(), 80)!r}" if said.strip() else "it is empty"
-        raise UnexpectedOutput(f"The answer to {what} is not JSON: {shown}.") from exc
+        raise UnexpectedOutput(f"The response to {what} is not JSON: {shown}.") from exc
 
 
 def table(value: Any, what: str) -> Mapping[str, Any]:
-    """``value`` as a JSON object."""
+    """Return ``value``, which must be a JSON object."""
     if not isinstance(value, dict):
-        raise UnexpectedOutput(f"{what} is {_kind(value)}, an object was expected.")
+        raise UnexpectedOutput(f"{what} is {_kind(value)}, but an object was expected.")
     return value
 
 
 def rows(value: Any, what: str) -> Sequence[Any]:
-    """``value`` as a JSON list; a missing field is an empty one."""
+    """Return ``value``, which must be a JSON list. A missing field counts as an empty list."""
     if value is None:
         return ()
     if not isinstance(value, list):
-        raise UnexpectedOutput(f"{what} is {_kind(value)}, a list was expected.")
+        raise UnexpectedOutput(f"{what} is {_kind(value)}, but a list was expected.")
     return value
 
 
 def number(value: Any, what: str) -> int:
-    """A 64-bit number, written as a number or a string; a missing field is zero."""
+    """Parse a 64-bit number written as a number or a string. A missing field counts as zero."""
     if value is None:
         return 0
     if isinstance(value, str) and len(value) <= 20 and value.isascii() and value.isdigit():
         value = int(value)
     if isinstance(value, bool) or not isinstance(value, int) or not 0 <= value < _MOST:
-        raise UnexpectedOutput(f"{what} is {clean(str(value)[:80], 60)!r}, a number was expected.")
+        raise UnexpectedOutput(f"{what} is {clean(str(value)[:80], 60)!r}, but a number was expected.")
     return value
 
 
 def word(value: Any, what: str) -> str:
-    """A string; a missing field is empty."""
+    """Return ``value``, which must be a string. A missing field counts as an empty string."""
     if value is None:
         return ""
     if not isinstance(value, str):
-        raise UnexpectedOutput(f"{what} is {_kind(value)}, a text was expected.")
+        raise UnexpectedOutput(f"{what} is {_kind(value)}, but a string was expected.")
     return value
 
 
@@ -82,12 +82,12 @@ def truth(value: Any, what: str) -> bool:
     if value is None:
         return False
     if not isinstance(value, bool):
-        raise UnexpectedOutput(f"{what} is {_kind(value)}, true or false was expected.")
+        raise UnexpectedOutput(f"{what} is {_kind(value)}, but true or false was expected.")
     return value
 
 
 def member(value: Any) -> Member:
-    """An entry of a member list."""
+    """Parse an entry of a member list."""
     entry = table(value, "An entry of the member list")
     return Member(
         id=number(entry.get("ID"), "The ID of a member"),
@@ -100,7 +100,7 @@ def member(value: Any) -> Member:
 
 
 def member_list(value: Any) -> MemberList:
-    """A member list. An empty one is invalid, because a member reported it."""
+    """Parse a member list. An empty list is invalid, because it must include the member that sent it."""
     answer = table(value, "The member list")
     header = table(answer.get("header") or {}, "The header of the member list")
     members = tuple(member(item) for item in rows(answer.get("members"), "members"))
@@ -114,13 +114,13 @@ def member_list(value: Any) -> MemberList:
 
 
 def endpoint_status(value: Any) -> EndpointStatus:
-    """Status that a member reports of itself."""
+    """Parse the status that a member reports about itself."""
     answer = table(value, "The status")
     header = table(answer.get("header"), "The header of the status")
     version = word(answer.get("version"), "version")
     member_id = number(header.get("member_id"), "member_id")
     if not member_id or not version:
-        raise UnexpectedOutput("The status tells no member ID or no version.")
+        raise UnexpectedOutput("The status is missing the member ID or the version.")
     size, quota = number(answer.get("dbSize"), "dbSize"), number(answer.get("dbSizeQuota"), "dbSizeQuota")
     return EndpointStatus(
         cluster_id=number(header.get("cluster_id"), "cluster_id"),
@@ -140,7 +140,7 @@ def endpoint_status(value: Any) -> EndpointStatus:
 
 
 def alarms(value: Any) -> tuple[Alarm, ...]:
-    """Active alarms; kinds are words in the gateway's responses and numbers in etcdctl's."""
+    """Parse the active alarms. The gateway gives their kinds as names, and etcdctl as numbers."""
     answer = table(value, "The alarm list")
     return tuple(_alarm(item) for item in rows(answer.get("alarms"), "alarms"))
 
@@ -157,6 +157,5 @@ def _alarm(value: Any) -> Alarm:
 def _kind(value: Any) -> str:
     if value is None:
         return "missing"
-    return {bool: "true or false", int: "a number", float: "a number", str: "a text", list: "a list"}.get(
-        type(value), "an object"
-    )
+    names = {bool: "a boolean", int: "a number", float: "a number", str: "a string", list: "a list"}
+    return names.get(type(value), "an object")

@@ -15,10 +15,10 @@ from datetime import UTC, datetime
 from etcdtui.model.cluster.probe import Signature
 from etcdtui.text import clean
 
-WINDOW = 30.0  # seconds before the last line that belong to the end of a process
-SERVES = "serves"  # signature of an etcd that has started completely
-_LINE = 300  # maximum characters of a displayed line
-_MESSAGE = re.compile(r'"msg":"((?:[^"\\]|\\.)*)"')  # in a truncated line
+WINDOW = 30.0  # only this many seconds at the end of a log are considered
+SERVES = "serves"  # logged by an etcd that has finished starting
+_LINE = 300  # of a displayed line
+_MESSAGE = re.compile(r'"msg":"((?:[^"\\]|\\.)*)"')  # for truncated lines
 _TIME = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d{1,9})?(?:Z|[+-]\d\d:?\d\d)?")
 
 
@@ -34,7 +34,8 @@ def _known(name: str, weight: int, pattern: str, sentence: str) -> _Known:
     return _Known(name, re.compile(pattern, re.IGNORECASE), weight, sentence)
 
 
-# Weights: from 80 fatal for the member, from 40 harmful, below explanatory. The first match of a line counts.
+# A weight of 80 or more is fatal for the member, 40 or more is harmful, and anything lower is informational.
+# Each line counts only for the first rule that it matches.
 _KNOWN = (
     _known(
         "removed",
@@ -45,7 +46,7 @@ _KNOWN = (
     _known(
         "wiped",
         94,
-        # A new log has at most an entry for each member; a longer one has lost its end.
+        # A new log has at most one entry per member. A longer log was not wiped but truncated.
         r"tocommit\(\d+\) is out of range \[lastIndex\(\d\)"
         r"|dataDir has been destroyed and must be removed from the cluster",
         "its data was deleted",
@@ -69,9 +70,11 @@ _KNOWN = (
         r"found data inconsistency with peers|found hash mismatch|checkInitialHashKV failed|alarm:CORRUPT",
         "its data differs from the other members'",
     ),
-    # Before "damaged": etcd also fails to open a sound database for these reasons.
-    _known("filesystem", 93, r"input/output error|structure needs cleaning", "its disk or file system fails"),
-    _known("memory", 93, r"out of memory|cannot allocate memory", "its host lacks memory"),
+    # These come before "damaged", because they also keep etcd from opening an intact database.
+    _known(
+        "filesystem", 93, r"input/output error|structure needs cleaning", "its disk or file system is failing"
+    ),
+    _known("memory", 93, r"out of memory|cannot allocate memory", "its host is out of memory"),
     _known(
         "wal",
         90,
@@ -104,12 +107,12 @@ _KNOWN = (
         r"open /\S+\.(crt|key|pem): |failed to find any PEM data|private key does not match",
         "certificate files unusable",
     ),
-    _known("forbidden", 85, r"permission denied|read-only file system", "data folder not writable"),
+    _known("forbidden", 85, r"permission denied|read-only file system", "data directory not writable"),
     _known(
         "unlisted",
         72,
         r"not found in member list.*check operator logs",
-        "the member list does not have it yet",
+        "it is not in the member list yet",
     ),
     _known(
         "archived",
@@ -122,19 +125,19 @@ _KNOWN = (
         "client-expired",
         60,
         r"rejected connection.*(has expired|not yet valid)|(x509|tls): .*(has expired|not yet valid)",
-        "it rejects an expired certificate",
+        "it is rejecting an expired certificate",
     ),
     _known(
         "untrusted",
         58,
         r"(x509|tls): .*(unknown authority|unknown certificate authority)",
-        "it rejects a certificate of an unknown authority",
+        "it is rejecting a certificate from an unknown CA",
     ),
     _known(
         "misnamed",
         57,
         r"x509: certificate is valid for|doesn't contain any IP SANs|not valid for any names",
-        "it rejects a certificate for another name",
+        "it is rejecting a certificate for another name",
     ),
     _known(
         "cluster-id",
@@ -158,7 +161,7 @@ _KNOWN = (
         "peer-removed",
         42,
         r"rejected stream from remote peer because it was removed",
-        "a removed member tries to connect",
+        "a removed member is trying to connect",
     ),
     _known(
         "elections",
@@ -176,16 +179,16 @@ _KNOWN = (
     _known(
         "slow-apply", 15, r"apply request took too long|ReadIndex response took too long", "slow requests"
     ),
-    _known(SERVES, 12, r"ready to serve client requests|serving client traffic", "it serves clients"),
+    _known(SERVES, 12, r"ready to serve client requests|serving client traffic", "it is serving clients"),
     _known("ended", 10, r"received signal|osutil.*signal|shutting down", "it was stopped"),
 )
 
 
 def recognise(lines: Iterable[str], *, running: bool, now: float | None = None) -> tuple[Signature, ...]:
-    """Known messages in these lines (oldest first), highest weight first, each with its last line.
+    """Return the known messages in ``lines`` (oldest first), ordered by weight, each with its last line.
 
-    Only the last ``WINDOW`` seconds count: for a running process before ``now`` (the host's
-    clock), for an ended one before its end.
+    Only the last ``LOG_WINDOW_SECONDS`` count. They end at ``now`` (by the host's clock) for a running
+    process, and at the last line for one that has exited.
     """
     spoken = _timed(lines)
     times = [at for at, _ in spoken if at is not None]
@@ -204,7 +207,7 @@ def recognise(lines: Iterable[str], *, running: bool, now: float | None = None) 
 
 
 def spoken(line: str) -> str:
-    """Readable text of a line: message and error of zap JSON. Not cleaned."""
+    """Return the readable text of a line: for zap JSON, its message and error. It is not sanitized."""
     entry = _entry(line)
     if entry is not None:
         return _words(entry)
@@ -213,7 +216,7 @@ def spoken(line: str) -> str:
 
 
 def _timed(lines: Iterable[str]) -> list[tuple[float | None, str]]:
-    """Lines with their times; a line without one has that of the previous line."""
+    """Return the time and message of each line. A line without a time gets that of the previous line."""
     out: list[tuple[float | None, str]] = []
     last: float | None = None
     for line in lines:

@@ -1,6 +1,6 @@
-"""Latencies and rates from two scrapes of etcd's metrics page.
+"""Compute latencies and rates from two scrapes of etcd's metrics page.
 
-The page has thousands of lines; only the series below are parsed.
+The page has thousands of lines, and only the series below are parsed.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ RECEIVED = "etcd_network_client_grpc_received_bytes_total"
 PUTS = "etcd_mvcc_put_total"
 COMPACTING = "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds_sum"
 DEFRAGMENTING = "etcd_disk_defrag_inflight"
-MESSAGES = "grpc_server_msg_sent_total"  # kept of the method Snapshot only
+MESSAGES = "grpc_server_msg_sent_total"  # kept only for the Snapshot method
 
 _LIMIT = 16 * 1024 * 1024
 _SERIES_LIMIT = 2000
@@ -36,7 +36,7 @@ _BUCKETS = {f"{name}_bucket": name for name in (FSYNC, COMMIT, PEER, HANDLING)}
 _TRAFFIC = (SENT, RECEIVED, PUTS, COMPACTING, DEFRAGMENTING, MESSAGES)
 _GAUGES = frozenset({LEADER_CHANGES, FAILED_PROPOSALS, QUOTA, STARTED, f"{FSYNC}_sum", *_TRAFFIC})
 _PREFIXES = tuple(name.encode() for name in (*_BUCKETS, *_GAUGES, HANDLED))
-_TIMED = ("Range", "Txn")  # the methods that OpenShift's alerts time
+_TIMED = ("Range", "Txn")  # the methods whose latency OpenShift's alerts watch
 # the codes that OpenShift's alert counts as failures
 _FAILED = re.compile(
     "Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"
@@ -48,7 +48,10 @@ Buckets = tuple[tuple[float, float], ...]  # (upper bound, cumulative count), as
 
 @dataclass(frozen=True, slots=True)
 class Scrape:
-    """Needed series of one scrape. Histograms by (metric, peer or method), calls by (method, code)."""
+    """The series that etcdtui needs from one scrape.
+
+    Histograms are keyed by (metric, peer or method), and calls by (method, code).
+    """
 
     taken: float  # monotonic seconds
     histograms: Mapping[tuple[str, str], Buckets] = field(default_factory=lambda: MappingProxyType({}))
@@ -57,7 +60,7 @@ class Scrape:
 
 
 def scrape(page: bytes | str, taken: float) -> Scrape:
-    """Parse a metrics page. Invalid lines are skipped, missing series are no error."""
+    """Parse a metrics page. Invalid lines are skipped, and a missing series is not an error."""
     data = page.encode("utf-8", "replace") if isinstance(page, str) else page
     buckets: dict[tuple[str, str], dict[float, float]] = {}
     gauges: dict[str, float] = {}
@@ -78,10 +81,10 @@ def scrape(page: bytes | str, taken: float) -> Scrape:
 
 
 def between(before: Scrape | None, after: Scrape, oldest: Scrape | None = None) -> DiskMetrics:
-    """Metrics of the time between two scrapes, or since the process start without an earlier one.
+    """Compute the metrics between two scrapes, or since the process started if ``before`` is None.
 
-    etcd measures peer round trips only every 30 s, so they count from ``oldest``, or else from the start.
-    After a restart all values count from the start.
+    etcd measures peer round trips only every 30 s, so those are counted from ``oldest``, or from the start of
+    the process without it. After a restart, all values are counted from the start.
     """
     if before is not None and has_restarted(before, after):
         before = oldest = None
@@ -109,8 +112,10 @@ def between(before: Scrape | None, after: Scrape, oldest: Scrape | None = None) 
 
 
 def quantile(buckets: Buckets, share: float) -> float | None:
-    """Quantile by linear interpolation in the bucket, as in Prometheus.
-    None for a histogram without samples."""
+    """Estimate a quantile by linear interpolation within its bucket, as Prometheus does.
+
+    Returns None for a histogram without samples.
+    """
     total = buckets[-1][1] if buckets else 0.0
     if not total > 0 or not math.isfinite(total):
         return None
@@ -170,7 +175,7 @@ def _count_calls(before: Scrape | None, after: Scrape) -> tuple[MethodCalls, ...
 
 
 def _delta(before: Buckets, after: Buckets) -> Buckets:
-    """Difference of two histograms, kept ascending even if a page was truncated or changed."""
+    """Return the difference of two histograms, kept ascending even if a page was truncated or changed."""
     earlier = dict(before)
     rising, top = [], 0.0
     for bound, count in after:
@@ -180,7 +185,7 @@ def _delta(before: Buckets, after: Buckets) -> Buckets:
 
 
 def has_restarted(before: Scrape, after: Scrape) -> bool:
-    """Whether the scrapes are of different processes."""
+    """Return whether the two scrapes come from different processes."""
     was, now = before.gauges.get(STARTED), after.gauges.get(STARTED)
     if was is not None and now is not None:
         return abs(was - now) > 0.5
@@ -210,7 +215,7 @@ def _samples(page: bytes) -> Iterator[tuple[str, Mapping[str, str], float]]:
 
 
 def _labels(text: str) -> dict[str, str]:
-    """Parse ``To="ab",le="0.1"``; the needed values contain no quotes or commas."""
+    """Parse ``To="ab",le="0.1"``. The values that we need contain no quotes or commas."""
     pairs = (part.partition("=") for part in text.split(","))
     return {key.strip(): value.strip().strip('"') for key, _, value in pairs}
 

@@ -1,6 +1,6 @@
-"""TLS connection to etcd with Python, for images without openssl: the same interface as ``openssl_pipe``.
+"""A TLS connection to etcd through Python, for images that have no openssl.
 
-Errors have OpenSSL's messages, which Python passes on.
+It behaves like ``make_openssl_pipe_command``, and its errors contain OpenSSL's own messages.
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 # Arguments: address, port, certificate, key, CA. Works with Python 3.6 and newer.
-# openssl prints "depth=" when the handshake starts.
+# It prints "depth=" to standard error, as openssl does during the handshake.
 _SCRIPT = """
 import os, select, socket, ssl, sys
 address, port, certificate, key, authority = sys.argv[1:]
@@ -44,6 +44,6 @@ except OSError as error:
 def python_pipe(
     python: str, address: str, port: int, *, certificate: str, key: str, ca: str, sudo: Sequence[str] = ()
 ) -> tuple[str, ...]:
-    """Like ``commands.openssl_pipe``."""
+    """Build the Python equivalent of ``commands.make_openssl_pipe_command``."""
     bare = address.strip("[]")
     return (*sudo, python, "-c", _SCRIPT, bare, str(port), certificate, key, ca)

@@ -1,4 +1,7 @@
-"""A snapshot from etcd's HTTP gateway: lines of JSON, each a piece in base64, the last the SHA-256."""
+"""Decode a snapshot from etcd's HTTP gateway.
+
+The response is a series of JSON lines. Each holds a chunk in base64, and the last one holds the SHA-256.
+"""
 
 from __future__ import annotations
 
@@ -16,26 +19,27 @@ REQUEST: Final = Request("POST", "/v3/maintenance/snapshot", b"{}")
 
 
 def decode_snapshot(body: Iterable[bytes]) -> Iterator[bytes]:
-    """The database in pieces, without its digest. Raises UnexpectedOutput, also if it is not whole."""
+    """Yield the database in chunks, without its digest. Raises UnexpectedOutput if invalid or incomplete."""
     digest, rest, held = hashlib.sha256(), b"", b""
     for data in body:
         *lines, rest = (rest + data).split(b"\n")
         if len(rest) > BODY_LIMIT:
-            raise UnexpectedOutput("A line of etcd's snapshot does not end.")
+            raise UnexpectedOutput("A line of etcd's snapshot is too long.")
         for line in lines:
             digest.update(held)
             yield held
             held = _parse_piece(line)
     if held != digest.digest():
-        raise UnexpectedOutput("etcd's snapshot did not arrive whole.", "Try again.")
+        raise UnexpectedOutput("etcd's snapshot arrived incomplete.", "Try again.")
 
 
 def _parse_piece(line: bytes) -> bytes:
-    answer = shapes.table(shapes.load(line, "the snapshot"), "A piece of the snapshot")
+    answer = shapes.table(shapes.load(line, "the snapshot"), "A chunk of the snapshot")
     if "error" in answer:
-        raise UnexpectedOutput(f"etcd ended its snapshot: {clean(str(answer['error']), 200)}.", "Try again.")
-    result = shapes.table(answer.get("result"), "A piece of the snapshot")
+        reason = clean(str(answer["error"]), 200)
+        raise UnexpectedOutput(f"etcd aborted the snapshot: {reason}.", "Try again.")
+    result = shapes.table(answer.get("result"), "A chunk of the snapshot")
     try:
         return base64.b64decode(shapes.word(result.get("blob"), "blob"))
     except ValueError as exc:
-        raise UnexpectedOutput("A piece of etcd's snapshot is not base64.") from exc
+        raise UnexpectedOutput("A chunk of etcd's snapshot is not base64.") from exc

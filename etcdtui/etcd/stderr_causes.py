@@ -1,6 +1,6 @@
-"""Finds the cause of a failure in the standard error of etcdctl, openssl, sudo and the shell.
+"""Find the cause of a failure in the standard error of etcdctl, openssl, sudo and the shell.
 
-etcdctl nearly always reports "context deadline exceeded"; the reason is in another line.
+etcdctl nearly always reports "context deadline exceeded", and gives the real reason on another line.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ from etcdtui.text import clean, clean_lines
 
 _LINES = 400
 _NOISE = re.compile(r"DONE|depth=|verify return:|Can't use SSL_get_servername|Connecting to ")
-# Warnings of sudo and about the locale: the command runs all the same.
+# Warnings from sudo and about the locale, which do not keep the command from running.
 _WARNING = re.compile(
     r"sudo: (unable to (resolve host|send audit message)|setrlimit)|.*\bsetlocale: |perl: warning: "
 )
-_CLIENT = "Look at the dates and the authority of the client certificate on the host we speak through."
-_SERVER = "Look at the certificate files of that member: authority, dates, names."
-_CLOCK = "Compare the clocks of the hosts, then the dates of the certificates."
+_CLIENT = "Check the validity dates and the CA of the client certificate on the host that runs the query."
+_SERVER = "Check the CA, validity dates and names in that member's certificate files."
+_CLOCK = "Compare the clocks of the hosts, then check the validity dates of the certificates."
 _ERRORS: dict[Fault, type[errors.EtcdTuiError]] = {
     Fault.REFUSED: errors.ConnectionRefused,
     Fault.DROPPED: errors.Dropped,
@@ -34,7 +34,7 @@ _ERRORS: dict[Fault, type[errors.EtcdTuiError]] = {
 
 @dataclass(frozen=True, slots=True)
 class _Cause:
-    """A message pattern with its meaning. The most specific ones come first."""
+    """A message pattern and its meaning. The most specific patterns are listed first."""
 
     pattern: re.Pattern[str]
     fault: Fault
@@ -44,22 +44,24 @@ class _Cause:
     of_asker: bool = False
 
 
-def _cause(pattern: str, fault: Fault, sentence: str, hint: str = "", **more: bool) -> _Cause:
-    return _Cause(re.compile(pattern, re.IGNORECASE), fault, sentence, hint, **more)
+def _cause(
+    pattern: str, fault: Fault, sentence: str, hint: str = "", *, quote: bool = True, of_asker: bool = False
+) -> _Cause:
+    return _Cause(re.compile(pattern, re.IGNORECASE), fault, sentence, hint, quote, of_asker)
 
 
 _CAUSES = (
     _cause(
         r"sudo:.*must have a tty",
         Fault.LOGIN,
-        "sudo wants a terminal",
-        "Take requiretty out of its sudoers file for this user; OpenShift's own nodes do not set it.",
+        "sudo requires a terminal",
+        "Remove requiretty from the sudoers file for this user. OpenShift's own nodes do not set it.",
     ),
     _cause(
         r"sudo:.*(password is required|terminal is required|no tty present)",
         Fault.LOGIN,
-        "sudo wants a password",
-        "etcdtui types no passwords into sudo; allow this user sudo without one, as it is on OpenShift.",
+        "sudo requires a password",
+        "etcdtui does not send passwords to sudo. Give this user passwordless sudo, as OpenShift does.",
     ),
     _cause(
         r"not in the sudoers file|may not run sudo|sudo:.*not allowed|is not allowed to execute",
@@ -78,7 +80,7 @@ _CAUSES = (
     _cause(
         r"certificate has expired( or is not yet valid)?",
         Fault.TLS,
-        "the server's certificate, or its authority's, has expired",
+        "the server's certificate or its CA has expired",
         _CLOCK,
     ),
     _cause(
@@ -92,7 +94,7 @@ _CAUSES = (
         r"unknown authority|unable to get (local )?issuer|self[- ]signed certificate"
         r"|unable to verify the first|certificate signature failure|issued? by unknown",
         Fault.TLS,
-        "the server's certificate is not signed by the authority we were given",
+        "the server's certificate is not signed by the configured CA",
         _SERVER,
     ),
     _cause(
@@ -114,17 +116,17 @@ _CAUSES = (
         r"|error loading (file|CA|store)|could not read \w+ certificate",
         Fault.TLS,
         "a certificate or key file on the host cannot be used",
-        "See that the paths of etcd.env exist on the host.",
+        "Check that the paths in etcd.env exist on the host.",
         of_asker=True,
     ),
-    _cause(r"connection refused|errno=111\b", Fault.REFUSED, "nothing listens there"),
+    _cause(r"connection refused|errno=111\b", Fault.REFUSED, "nothing is listening there"),
     _cause(r"no route to host|errno=113\b", Fault.UNREACHABLE, "there is no route to it"),
     _cause(r"network is unreachable|errno=101\b", Fault.UNREACHABLE, "its network cannot be reached"),
     _cause(
         r"name or service not known|temporary failure in name resolution|no such host|nodename nor servname"
         r"|getaddrinfo",
         Fault.UNREACHABLE,
-        "the name has no address",
+        "the name does not resolve",
     ),
     _cause(
         r"connection timed out|errno=110\b|i/o timeout|operation timed out",
@@ -132,24 +134,24 @@ _CAUSES = (
         "it does not answer",
     ),
     _cause(r"active alarm\(s\)", Fault.ODD, "an alarm is active"),
-    _cause(r"etcdserver: no leader|leader changed", Fault.NO_LEADER, "it knows no leader", quote=False),
+    _cause(r"etcdserver: no leader|leader changed", Fault.NO_LEADER, "it has no leader", quote=False),
     _cause(
         r"connection reset by peer|errno=104\b|connection closed|unexpected eof",
         Fault.DROPPED,
-        "the connection was cut",
-        "A client certificate that is not accepted can look like this, too.",
+        "the connection was dropped",
+        "A rejected client certificate can also cause this.",
     ),
     _cause(
         r"etcdserver: request timed out|context deadline exceeded|deadline exceeded",
         Fault.NO_QUORUM_READ,
-        "it gave no confirmed answer in time",
+        "it did not confirm the request in time",
         quote=False,
     ),
 )
 
 
 def explain(stderr: str) -> Problem | None:
-    """The most specific known cause; None if none is recognised. The sentence has no subject."""
+    """Return the most specific known cause, or None. Its message is a clause for a longer sentence."""
     lines = _spoken(stderr)
     for cause in _CAUSES:
         for line in lines:
@@ -160,18 +162,18 @@ def explain(stderr: str) -> Problem | None:
 
 
 def choose_error(problem: Problem) -> type[errors.EtcdTuiError]:
-    """The kind of error to raise for a cause that ``explain`` found."""
+    """Return the exception class to raise for a cause that ``find_cause`` returned."""
     return errors.OwnCertificateFailed if problem.of_asker else _ERRORS.get(problem.fault, errors.Unreachable)
 
 
 def last_words(stderr: str, limit: int = 200) -> str:
-    """The last meaningful line, cleaned. Login banners come before it."""
+    """Return the last meaningful line, sanitized. Login banners come earlier in the output."""
     lines = [line.strip() for line in _spoken(stderr) if line.strip() and not _NOISE.match(line)]
     return clean(lines[-1], limit) if lines else ""
 
 
 def _spoken(stderr: str) -> list[str]:
-    """Lines of the output without warnings; zap JSON is replaced with its message and error."""
+    """Return the lines of the output without warnings, with zap JSON reduced to its message and error."""
     lines = clean_lines(stderr[-64_000:], 16_000)[-_LINES:]
     return [_zap(line) if line.startswith("{") else line for line in lines if not _WARNING.match(line)]
 
@@ -188,8 +190,7 @@ def _zap(line: str) -> str:
 
 
 def _shortened(line: str) -> str:
-    """The reason in an openssl error line (without thread, code, library
-    and source line) or in a gRPC error."""
+    """Return the reason in a gRPC or openssl error line, without thread, code, library and source line."""
     words = re.sub(r"^[0-9A-Fa-f]+:error:[0-9A-Fa-f]+:", "", line.strip())
     words = re.sub(r"^[^:]*:[^:]*:([^:]+):\S+\.[ch]:\d+:.*$", r"\1", words)
     match = re.search(r'desc = "?(transport: )?(authentication handshake failed: )?([^"]+)', words)

@@ -1,1 +1,1 @@
-"""Running commands and moving files on hosts; the Kubernetes API; the etcd pipe."""
+"""Remote access: running commands and moving files on hosts, the Kubernetes API, and the pipe to etcd."""

@@ -1,4 +1,7 @@
-"""Shell wrappers that end a command after its limit and separate its output from login messages. Pure."""
+"""Shell wrappers that enforce a command's time limit and separate its output from login messages.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -6,18 +9,19 @@ import math
 import secrets
 from collections.abc import Sequence
 
-# Detects GNU timeout(1), which ends a whole process group; busybox's ends a single process.
+# Detects GNU timeout(1), which kills a whole process group. The busybox version kills a single process.
 PROBE = ("timeout", "--foreground", "-k", "2", "5", "true")
 
-# Replacement for timeout(1): ends the process group (the command's own, over SSH and in LocalRunner) after
-# "$1" seconds. Standard input goes through descriptor 3, because a shell gives background commands /dev/null.
+# A substitute for timeout(1). After "$1" seconds it kills the process group, which is the command's own both
+# over SSH and in LocalRunner. Standard input is passed through descriptor 3, because a shell gives background
+# commands /dev/null.
 _WATCH = """t=$1; shift; exec 3<&0
 "$@" <&3 3<&- & p=$!
 ( exec </dev/null >/dev/null 2>&1 3<&-; sleep "$t"; trap '' TERM; kill -TERM 0; sleep 2; kill -KILL 0 ) & w=$!
 exec 3<&-; wait $p; s=$?; kill $w 2>/dev/null; exit $s"""
 
-# Copies standard input to the command and ends the whole group at its end. If the command ends first, only
-# the copier is killed, whose PID is in its first line.
+# Copies standard input to the command and kills the whole group when the input ends. If the command exits
+# first, only the copying process is killed. That process sends its PID as the first line.
 _TETHER = """{ sh -c 'echo $$; exec cat' && kill -TERM 0; } |
 { read -r c; "$@"; s=$?; kill "$c" 2>/dev/null; exit "$s"; }"""
 
@@ -27,9 +31,9 @@ LIMITED = frozenset({124, 137, 143})
 _TOKEN = secrets.token_hex(8)  # random, so that no file contains it by accident
 BEGIN, END = f"--begin-{_TOKEN}--\n".encode(), f"--end-{_TOKEN}--".encode()
 
-# Markers around a command's output. Login shells, sudo and the locale print messages with
-# every command, which are never the cause of a failure; they fall outside. LC_ALL=C,
-# because causes are recognised in English.
+# Prints markers around a command's output. Login shells, sudo and the locale print messages with every
+# command. Those never explain a failure, and they fall outside the markers. LC_ALL=C is set because error
+# messages are recognised in English.
 _FRAMED = f"""LC_ALL=C; export LC_ALL; echo "$0"; echo "$0" >&2
 "$@"; s=$?; printf %s {END.decode()}; printf %s {END.decode()} >&2; exit $s"""
 
@@ -40,7 +44,7 @@ _SUDO_WITH_VALUE = frozenset({"-u", "-g", "--user", "--group"})
 
 
 def split_sudo(argv: Sequence[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Split off a leading ``sudo -n …`` or ``oc exec … --``; the first part is empty where there is neither.
+    """Split off a leading ``sudo -n …`` or ``oc exec … --``. The prefix is empty if there is neither.
 
     A sudo with unknown options is treated as part of the command.
     """
@@ -68,10 +72,10 @@ def split_sudo(argv: Sequence[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
 
 
 def bounded(argv: Sequence[str], seconds: float, has_timeout: bool) -> tuple[str, ...]:
-    """``argv`` with a time limit enforced on the host itself, ``seconds`` rounded up to whole ones.
+    """Return ``argv`` with a time limit that the host itself enforces, rounded up to whole seconds.
 
-    The limit goes inside sudo, because an ordinary user may not signal root's processes. ``has_timeout`` is
-    the result of ``PROBE`` on that host.
+    The limit goes inside sudo, because an ordinary user cannot signal root's processes. ``has_timeout`` is
+    the result of ``TIMEOUT_PROBE_COMMAND`` on that host.
     """
     sudo, command = split_sudo(argv)
     if not command:
@@ -82,32 +86,34 @@ def bounded(argv: Sequence[str], seconds: float, has_timeout: bool) -> tuple[str
 
 
 def ending_with_stdin(argv: Sequence[str]) -> tuple[str, ...]:
-    """``argv`` tied to its standard input: it ends with it, even if it does not read it or ignores its end.
+    """Wrap ``argv`` so that it exits when its standard input closes, even if it ignores that input.
 
-    For commands of ``Runner.stream`` (which have a process group of their own) that would otherwise survive a
-    lost connection, like ``openssl s_client -quiet``. Costs one ``cat`` on the host.
+    Use this for commands of ``Runner.stream``, which have their own process group, if they would otherwise
+    survive a lost connection, as ``openssl s_client -quiet`` does. It costs one ``cat`` process on the host.
     """
     sudo, command = split_sudo(argv)
     return (*sudo, "sh", "-c", _TETHER, "sh", *command)
 
 
 def framed(argv: Sequence[str]) -> tuple[str, ...]:
-    """``argv`` with markers around both outputs, for ``Frame``."""
+    """Wrap ``argv`` so that both of its outputs are enclosed in markers, for ``MarkerFilter``."""
     sudo, command = split_sudo(argv)
     return (*sudo, "sh", "-c", _FRAMED, BEGIN.decode().strip(), *command) if command else tuple(argv)
 
 
 class Frame:
-    """Incremental parser of one marked output; returns what is between the markers."""
+    """An incremental parser that passes on only the part of an output that is between the markers."""
 
     KEPT = 65536
 
     def __init__(self, *, marked: bool = True) -> None:
         self._marked, self.begun, self._ended = marked, not marked, False
-        self._held = b""  # everything before the first marker, later a possible beginning of the last one
+        # Holds everything before the start marker, and later any bytes that may be the start of the end
+        # marker.
+        self._held = b""
 
     def feed(self, data: bytes) -> bytes:
-        """The command's own part of ``data``, as far as it is certain."""
+        """Return the part of ``data`` that is known to be the command's own output."""
         if not self._marked or not data:
             return data
         if self._ended:
@@ -129,14 +135,16 @@ class Frame:
         return data[: len(data) - start] if start else data
 
     def rest(self) -> bytes:
-        """The bytes held back, after the end. If the command never started: all of the host's output."""
+        """Return the buffered bytes at the end. If the command never started, that is all of the output."""
         held, self._held = self._held, b""
         return held
 
 
 def unframed(output: bytes) -> bytes:
-    """The command's part of a complete output; all of it if there are no
-    markers: it never ran, or had none."""
+    """Return the command's own part of a complete output.
+
+    Output without markers is returned unchanged: the command never ran, or it was not wrapped.
+    """
     if BEGIN not in output:
         return output
     frame = Frame()
@@ -144,7 +152,7 @@ def unframed(output: bytes) -> bytes:
 
 
 class Frames:
-    """Both outputs of a streaming command; only the beginning of standard error is kept."""
+    """Filters both outputs of a streaming command. Only the beginning of standard error is kept."""
 
     KEPT = 65536
 
@@ -153,15 +161,15 @@ class Frames:
         self._said = bytearray()
 
     def feed(self, out: bytes, err: bytes) -> bytes:
-        """Add received bytes; returns the command's standard output."""
+        """Add received bytes, and return the command's standard output from them."""
         self._keep(self._err.feed(err))
         return self._out.feed(out)
 
     def end(self) -> bytes:
-        """The last bytes of standard output. If the command never started, they count as standard error."""
+        """Return the last bytes of standard output. If the command never started, they count as stderr."""
         rest = self._out.rest()
         if not self._out.begun:
-            self._keep(rest)  # first, because a login banner must not be the last words
+            self._keep(rest)  # first, so that a login banner is not taken for the error
         self._keep(self._err.rest())
         return rest if self._out.begun else b""
 

@@ -1,4 +1,4 @@
-"""A host as the source of a download."""
+"""Download files from a host."""
 
 from __future__ import annotations
 
@@ -27,15 +27,16 @@ from etcdtui.stores.pipeline import Blocks, Download
 from etcdtui.text import age, clean, size
 
 PAUSES = (0.5, 1.0, 2.0, 4.0, 8.0, 15.0)
-"""Seconds before each retry after a drop; starts over whenever bytes have arrived."""
+"""Seconds before each retry after a dropped connection. The sequence restarts whenever bytes arrive."""
 
 PATIENCE = 120.0
-"""Seconds after a failure in which no byte comes, over all attempts, until the download fails."""
+"""After a failure, the download gives up when no byte has arrived for this many seconds, over all attempts.
+"""
 
 _START = 20.0  # seconds for a command to start or for a stat
 _STALL = 30.0  # seconds of silence until the connection counts as lost
 _SUM = 900.0  # seconds for the host to finish its digest after the last byte
-_SLICE = 0.25  # polling interval for a cancellation, seconds
+_SLICE = 0.25  # seconds
 
 # Arguments: FILE. Prints "SIZE VERSION"; the version is only compared.
 _LOOK = r"""stat -L -c '%s %y/%i' -- "$1" 2>/dev/null || stat -L -f '%z %Fm/%i' -- "$1" """
@@ -54,7 +55,7 @@ _NOISE = re.compile(r"records (in|out)|bytes .*(copied|transferred)|^etcdtui-sha
 
 @dataclass(frozen=True, slots=True)
 class Fetched:
-    """A downloaded file: ``size`` in bytes, ``sha256`` in hex as the host or the snapshot states it."""
+    """A downloaded file, with its ``size`` in bytes and the hex ``sha256`` from the host or the snapshot."""
 
     path: Path
     size: int
@@ -63,8 +64,10 @@ class Fetched:
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """A file on a host: absolute ``path``, expected ``size`` in bytes, SHA-256 in hex if known; otherwise it
-    comes from the end of a snapshot, or the host computes it."""
+    """A file on a host, with its absolute ``path``, expected ``size`` in bytes and hex SHA-256 if known.
+
+    An unknown digest is read from the end of a snapshot, or computed by the host.
+    """
 
     path: str
     size: int
@@ -85,11 +88,14 @@ def fetch(
     cancelled: Cancel | None = None,
     patience: float = PATIENCE,
 ) -> tuple[Fetched, ...]:
-    """Download all files of a set into ``folder`` (0700; files 0600), or none: they are renamed once the last
-    is verified. After a crash between two renames, call it again.
+    """Download a set of files into ``directory`` (mode 0700, files 0600), either all of them or none.
 
-    Retries after a dropped connection, until ``patience`` seconds pass without a byte. Raises as
-    ``Download.run``; from the host Unreachable, CommandFailed, SudoRefused, UnexpectedOutput.
+    The files get their final names once the last one is verified. After a crash between two renames, call
+    this again.
+
+    A dropped connection is retried until ``retry_timeout`` seconds pass without a byte. Raises the errors of
+    ``Download.run``, and Unreachable, CommandFailed, SudoRefused or UnexpectedOutput for failures on the
+    host.
     """
     own_folder(folder)
     room_for(folder, sum(_missing(source, folder) for source in sources))
@@ -105,7 +111,7 @@ def fetch(
 
 
 def host_digest(runner: Runner, sudo: Sequence[str], path: str) -> str:
-    """The SHA-256 of a file, computed on the host. Raises CommandFailed and the Runner's errors."""
+    """Return the SHA-256 of a file, computed on the host. Raises CommandFailed and the Runner's errors."""
     done = runner.run((*sudo, "sh", "-c", _SUM_ONLY, "sha256", path), timeout=_SUM)
     found = _HEX.match(done.out().strip())
     if not done.ok or not found:
@@ -121,7 +127,7 @@ def _missing(source: Source, folder: Path) -> int:
 
 
 class _HostFile:
-    """Implements ``pipeline.Source``."""
+    """Implements ``pipeline.DownloadSource`` for a file on a host."""
 
     step = BLOCK  # dd skips whole blocks
 
@@ -133,7 +139,7 @@ class _HostFile:
     def read(self, begin: int) -> Blocks:
         if not self._version:
             self._look()
-        # A snapshot contains its digest: the host computes one only if that does not match.
+        # A snapshot contains its own digest, so the host computes one only if that does not match.
         want = "no" if self.sha256 or self.name.endswith(".db") else "sum"
         words = ("send-file", self._path, str(begin // BLOCK), want)
         stream = self._runner.stream((*self._sudo, "sh", "-c", _SEND, *words), timeout=_START, bulk=True)
@@ -160,7 +166,8 @@ class _HostFile:
         self._look()
         if offset < self.size and _reason(stderr):
             raise _failed(self.place, self._path, stderr.decode("utf-8", "replace"))
-        self._digest = said[1].decode() if (said := _SAID.search(stderr)) else ""
+        said = _SAID.search(stderr)
+        self._digest = said[1].decode() if said else ""
 
     def ask_digest(self) -> str:
         return self._digest or host_digest(self._runner, self._sudo, self._path)
@@ -170,26 +177,26 @@ class _HostFile:
             raise error
         if silence >= self._patience:
             raise Dropped(
-                f"{self.name} could not be fetched from {self.place}: nothing came for {age(silence)}. "
+                f"{self.name} could not be fetched from {self.place}: no data arrived for {age(silence)}. "
                 f"{error.message}",
-                "Check the way to the host.",
+                "Check the connection to the host.",
             ) from error
         return PAUSES[min(failures, len(PAUSES) - 1)]
 
     def reject(self, why: str) -> UnexpectedOutput:
         return UnexpectedOutput(
-            f"{self._path} of {self.place} did not arrive as it is: {why}.",
-            "Fetch it again; if this repeats, check the memory and the disk of both machines.",
+            f"{self._path} from {self.place} was corrupted in transit: {why}.",
+            "Fetch it again. If this happens again, check the memory and the disk of both machines.",
         )
 
     def _look(self) -> None:
-        """Raises NotAllowed if size or version (mtime and inode) of the file have changed."""
+        """Raise NotAllowed if the size or version (mtime and inode) of the file has changed."""
         done = self._runner.run((*self._sudo, "sh", "-c", _LOOK, "look-at-file", self._path), timeout=_START)
         length, _, version = done.out().strip().partition(" ")
         if not done.ok or not length.isdigit():
             raise _failed(self.place, self._path, done.err())
         if int(length) != self.size:
-            how = f"has {size(int(length))} now, and {size(self.size)} before"
+            how = f"changed size from {size(self.size)} to {size(int(length))}"
         elif self._version not in ("", version):
             how = "changed while it was being fetched"
         else:
@@ -197,13 +204,13 @@ class _HostFile:
             return
         raise NotAllowed(
             f"{self._path} on {self.place} {how}.",
-            "Something still writes it. Look at the list again, and take what is finished.",
+            "Something is still writing to it. Refresh the list, and choose a finished backup.",
             code=Refusal.FILE_CHANGED,
         )
 
 
 def _reason(stderr: bytes) -> str:
-    """The last line of standard error that is an error; empty if there is none."""
+    """Return the last line of standard error that is an error message, or an empty string."""
     lines = [line.strip() for line in stderr.decode("utf-8", "replace").splitlines()]
     return next((clean(line, 200) for line in reversed(lines) if line and not _NOISE.search(line)), "")
 
@@ -212,7 +219,7 @@ def _failed(host: str, path: str, stderr: str) -> CommandFailed | SudoRefused:
     said = _reason(stderr.encode()) or "no reason was given"
     if said.startswith("sudo:"):
         return SudoRefused(
-            f"sudo on {host} refuses: {said}.",
+            f"sudo on {host} refused the command: {said}.",
             "Allow the login user to run commands without a password there.",
         )
     return CommandFailed(f"{path} on {host} cannot be read: {said}.", said=stderr)

@@ -1,4 +1,4 @@
-"""Remote reading of a member's database in place, page by page, without stopping or copying it."""
+"""Read a member's database on its host, page by page, without stopping the member or copying the file."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from etcdtui.model.advice.surviving_data import Position
 from etcdtui.remote.runner import Runner
 from etcdtui.shell import script
 
-TRIES = 5  # a running member writes every 100 ms, so that reading may take several attempts
+TRIES = 5  # a running member writes every 100 ms, which can invalidate a read
 TIMEOUT = 15.0  # seconds for one read
 SECTOR = 512
 
@@ -25,7 +25,7 @@ _DB = re.compile(r"^db (\d{1,15}) (\d{1,12})$", re.MULTILINE)
 
 @dataclass(frozen=True, slots=True)
 class OnDisk:
-    """Position of a member's data. ``written``: the file's mtime, epoch seconds by the host's clock."""
+    """The position of a member's data. ``modified_at`` is the file's mtime by the host's clock."""
 
     position: Position
     size: int
@@ -33,7 +33,7 @@ class OnDisk:
 
 
 class RemotePages(Pages):
-    """The database at ``path`` on a host. Raises Unreadable, and what the Runner raises."""
+    """The database at ``path`` on a host. Reading raises Unreadable and the Runner's errors."""
 
     def __init__(self, runner: Runner, sudo: Sequence[str], path: str, size: int) -> None:
         self._runner, self._sudo, self._path, self.size = runner, tuple(sudo), path, size
@@ -51,9 +51,9 @@ class RemotePages(Pages):
 
 
 def read_position(runner: Runner, sudo: Sequence[str], folder: str) -> OnDisk:
-    """The position of the data in ``folder`` (etcd's data folder).
+    """Return the position of the database in etcd's data directory.
 
-    Raises NotFound if there is no database, Damaged, Unreadable, and the Runner's errors.
+    Raises NotFound if there is no database, and also Damaged, Unreadable and the Runner's errors.
     """
     for left in reversed(range(TRIES)):
         size, written = _look(runner, sudo, folder)
@@ -63,8 +63,8 @@ def read_position(runner: Runner, sudo: Sequence[str], folder: str) -> OnDisk:
         except Overtaken as exc:
             if not left:
                 raise Unreadable(
-                    f"The database on {runner.host} is written faster than it can be read from here.",
-                    "Its member runs: ask that one.",
+                    f"The database on {runner.host} is changing faster than it can be read from here.",
+                    "Its member is running, so query the member instead.",
                 ) from exc
         except Damaged as exc:
             raise Damaged(f"The database on {runner.host} is damaged: {exc.message}") from exc
@@ -75,10 +75,8 @@ def _look(runner: Runner, sudo: Sequence[str], folder: str) -> tuple[int, float]
     done = runner.run((*sudo, "sh", "-c", _LOOK, "etcdtui-database", folder), timeout=TIMEOUT)
     output = done.out()
     if not done.ok or not output.startswith("etcdtui database\n") or not output.endswith("end\n"):
-        raise CommandFailed(
-            f"{folder} on {runner.host} cannot be looked into: {done.reason}.", status=done.status
-        )
+        raise CommandFailed(f"{folder} on {runner.host} cannot be read: {done.reason}.", status=done.status)
     database = _DB.search(output)
     if database is None:
-        raise NotFound(f"There is no database of etcd in {folder} on {runner.host}.")
+        raise NotFound(f"There is no etcd database in {folder} on {runner.host}.")
     return int(database[1]), float(database[2])

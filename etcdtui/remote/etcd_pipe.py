@@ -1,7 +1,8 @@
-"""HTTP client over one persistent TLS connection to an etcd, which a command on the host holds open.
+"""An HTTP client over one persistent TLS connection to etcd, which a command on the host holds open.
 
-That command is ``openssl s_client`` (see ``commands.openssl_pipe``), so the private key stays on the host.
-Requests are pipelined and answered in order: one round trip for all. No threads in here.
+That command is ``openssl s_client`` (see ``commands.make_openssl_pipe_command``), so the private key stays on
+the host. Requests are pipelined and answered in order, so a batch takes one round trip. This module starts no
+threads.
 """
 
 from __future__ import annotations
@@ -27,13 +28,13 @@ from etcdtui.remote.command_wrapping import ending_with_stdin
 from etcdtui.remote.runner import Runner, Stream
 
 START = 10.0  # seconds for the command to start
-LONGEST = 10  # an answer that keeps arriving may take this many times the patience
+LONGEST = 10  # a response that keeps arriving may take this many timeouts
 LAST_WORDS = 1.5  # seconds to wait for the end of standard error, which comes with the exit status
 
 
 @dataclass(frozen=True, slots=True)
 class PipeResponse:
-    """The response to request number ``index`` of the last ``ask``, ``seconds`` after all were sent."""
+    """The response to request number ``index`` of the last batch, ``seconds`` after the batch was sent."""
 
     index: int
     response: Response
@@ -53,7 +54,7 @@ class GatewayPipe:
         bulk: bool = False,
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        """Starts the command, which connects in the background. Raises as ``Runner.stream``."""
+        """Start the command, which connects in the background. Raises the errors of ``Runner.stream``."""
         self.endpoint = endpoint
         self._argv = tuple(argv)
         self._host = runner.host
@@ -64,34 +65,34 @@ class GatewayPipe:
         self._sent = 0.0
         self._closed = False
         self._lost = False  # closed while responses were outstanding
-        self._why: EtcdTuiError | None = None  # the last error
-        # During its handshake openssl does not notice the end of its input; ``tethered`` does.
+        self._why: EtcdTuiError | None = None
+        # During its handshake openssl does not notice the end of its input, but the wrapper does.
         self._stream: Stream = runner.stream(ending_with_stdin(self._argv), timeout=start, bulk=bulk)
 
     @property
     def warm(self) -> bool:
-        """Whether it has answered before: later responses include no TLS handshake."""
+        """Whether etcd has responded before, so that later response times include no TLS handshake."""
         return self._parser.answered > 0
 
     @property
     def outstanding(self) -> int:
-        """Number of requests without a response; 0 once closed."""
+        """The number of responses that have not been delivered yet, or 0 once the pipe is closed."""
         return 0 if self._closed else len(self._waiting) + len(self._ready)
 
     @property
     def usable(self) -> bool:
-        """Whether another ``ask`` is possible on this connection."""
+        """Whether more requests can be sent on this connection."""
         return not self._closed and not self.outstanding and not self._parser.closing
 
     def ask(self, requests: Sequence[Request], patience: float) -> Iterator[PipeResponse]:
         """Send all requests at once, then yield each response as it arrives.
 
-        Raises TimedOut when nothing arrives for ``patience`` seconds; the pipe stays open and ``more``
-        continues to wait. Any other error closes the pipe: ConnectionRefused, Unreachable, TlsFailed,
-        SudoRefused, NoGateway, CommandFailed, UnexpectedOutput.
+        Raises TimedOut when nothing arrives for ``timeout`` seconds. The pipe then stays open, and
+        ``receive_responses`` continues to wait. Any other error closes the pipe: ConnectionRefused,
+        Unreachable, TlsFailed, SudoRefused, NoGateway, CommandFailed or UnexpectedOutput.
         """
         if self.outstanding:
-            raise ValueError("answers to the last requests are still outstanding: use more()")
+            raise ValueError("responses to the last requests are still outstanding: use receive_responses()")
         self._check_open()
         data = encode(requests, self.endpoint.partition("://")[2] or self.endpoint)
         try:
@@ -107,7 +108,7 @@ class GatewayPipe:
         return self.more(patience)
 
     def more(self, patience: float) -> Iterator[PipeResponse]:
-        """Continue to wait for outstanding responses; raises as ``ask``."""
+        """Yield the outstanding responses as they arrive. Raises the errors of ``send_requests``."""
         while self.outstanding:
             if not self._ready:
                 self._receive(patience)
@@ -120,7 +121,10 @@ class GatewayPipe:
             raise self._gone()
 
     def download(self, request: Request, patience: float) -> Iterator[Response]:
-        """One response of any length, in parts as it arrives; a refusal comes whole. Raises as ``ask``."""
+        """Yield one response of any length in parts as it arrives. An error response comes in one piece.
+
+        Raises the errors of ``send_requests``.
+        """
         answers = self.ask([request], patience)
         while not self._ready:
             self._read(patience)
@@ -128,7 +132,10 @@ class GatewayPipe:
         yield from (answer.response for answer in answers)
 
     def close(self) -> None:
-        """End the command on the host and drop outstanding responses. Safe twice, and from another thread."""
+        """Stop the command on the host and drop outstanding responses.
+
+        It is safe to call this twice, and from another thread.
+        """
         self._lost = self._lost or self.outstanding > 0
         self._closed = True
         self._waiting.clear()
@@ -141,12 +148,12 @@ class GatewayPipe:
         while not self._ready:
             self._read(patience)
             if not self._ready and self._clock() > longest:
-                self._why = TimedOut(f"{self._label} sends an answer that does not end.")
+                self._why = TimedOut(f"{self._label} is sending a response that never ends.")
                 self.close()
                 raise self._why
 
     def _read(self, patience: float) -> None:
-        """Parse the next bytes."""
+        """Read the next bytes from the stream and parse them."""
         self._check_open()
         try:
             data = self._stream.receive(patience)
@@ -164,8 +171,10 @@ class GatewayPipe:
         try:
             responses = self._parser.feed(data) if data else self._parser.end()
         except UnexpectedOutput as exc:
-            # Standard error explains an end in the middle of a response, but not garbage.
-            raise self._failed(exc) if data else self._ended(exc) from exc
+            if data:
+                raise self._failed(exc) from exc
+            # The stream ended in the middle of a response, which standard error may explain.
+            raise self._ended(exc) from exc
         self._take(responses, arrived)
         if not self._ready and not data:
             raise self._ended()
@@ -179,29 +188,29 @@ class GatewayPipe:
             except IndexError:
                 if self._closed:
                     raise self._gone() from None
-                raise self._failed(UnexpectedOutput("It answered more often than it was asked.")) from None
+                raise self._failed(UnexpectedOutput("It sent more responses than were requested.")) from None
             self._why = None
 
     @property
     def _label(self) -> str:
-        return f"{self.endpoint} (asked from {self._host})"
+        return f"{self.endpoint} (via {self._host})"
 
     def _check_open(self) -> None:
         if self._closed:
             raise self._gone()
 
     def _gone(self) -> EtcdTuiError:
-        """The error for a closed pipe: the one before it was closed, because closing is no cause."""
+        """Return the error for a closed pipe, preferring the earlier error that led to closing it."""
         if self._why is not None:
             return self._why.with_traceback(None)
-        return Dropped(f"{self._label} gave no answer yet when etcdtui let go of the connection.")
+        return Dropped(f"{self._label} had not answered yet when etcdtui closed the connection.")
 
     def _silent(self, patience: float) -> TimedOut:
         # openssl prints the certificate chain to standard error after the handshake. Before that, a frozen
         # process (whose kernel accepts the connection) looks the same as lost packets.
         shaken = self.warm or b"depth=" in self._stream.stderr()
-        told = "after the TLS handshake" if shaken else "not even to the TLS handshake"
-        self._why = TimedOut(f"{self._label} gave no answer for {patience:g} s, {told}.")
+        told = " after the TLS handshake" if shaken else ", not even to the TLS handshake"
+        self._why = TimedOut(f"{self._label} gave no answer for {patience:g} s{told}.")
         return self._why
 
     def _failed(self, error: EtcdTuiError) -> EtcdTuiError:
@@ -210,7 +219,7 @@ class GatewayPipe:
         return self._why
 
     def _ended(self, error: EtcdTuiError | None = None) -> EtcdTuiError:
-        """Close after the command ended; returns the cause found in its standard error."""
+        """Close the pipe after the command has exited, and return the cause found in its standard error."""
         cause = self._cause(error)
         if self._closed:  # perhaps closed by another thread meanwhile
             return self._gone()
@@ -240,8 +249,8 @@ class GatewayPipe:
             )
         if not self.warm and error is None and "depth=" in stderr:
             return NoGateway(
-                f"{self._label} takes the connection and closes it at the first HTTP request.",
-                "etcd may serve HTTP on another port, or have its gateway switched off.",
+                f"{self._label} accepts the connection but closes it at the first HTTP request.",
+                "etcd may serve HTTP on another port, or its gateway may be disabled.",
             )
         words = last_words(stderr)
         why = f": {words}" if words else ""

@@ -1,11 +1,12 @@
-"""Background jobs on a host that survive a lost connection: start, follow, cancel, collect.
+"""Start, poll, cancel and remove background jobs on a host. A job survives a lost connection.
 
-A job is identified by its id: starting it twice runs it once, so a start whose answer was lost can be
-repeated.
+A job is identified by its id. Starting it twice runs it only once, so a start whose response was lost can
+safely be repeated.
 
-On the host it is a directory DIRECTORY/ID of mode 0700 with: argv (NUL-separated), by, start (seconds since
-1970), pid ("PID TOKEN"), out, err, and at its end rc ("STATUS SECONDS"). It is written and read with the
-sudo of the job's command, so that all SSH users and debug pods share one DIRECTORY.
+On the host, a job's record is a directory DIRECTORY/ID with mode 0700. It holds the files argv
+(NUL-separated), by, start (epoch seconds), pid ("PID TOKEN"), out, err and, once the job has finished, rc
+("STATUS SECONDS"). The record is written and read with the same sudo as the job's command, so that all SSH
+users and debug pods share one DIRECTORY.
 """
 
 from __future__ import annotations
@@ -25,14 +26,17 @@ from etcdtui.remote.command_wrapping import split_sudo
 from etcdtui.remote.runner import Completed, Runner
 from etcdtui.shell import script
 
-FOREIGN = 77  # exit code of jobs/common.sh if an unprivileged user could write to the jobs folder
+# jobs/common.sh exits with this code if an unprivileged user could write to the jobs directory.
+FOREIGN = 77
 
 State = Literal["absent", "running", "ended", "vanished"]
-"""absent: never started, or forgotten. vanished: no process, no exit code: killed, or the host restarted."""
+""""absent" means that the job never started or its record was removed. "vanished" means that there is neither
+a process nor an exit code, because the job was killed or the host restarted.
+"""
 
-LONGEST_ID = 100  # characters
+LONGEST_ID = 100
 BLOCK = 256 * 1024
-"""Most bytes of output that one ``look`` returns."""
+"""The most output that one call of ``poll_job`` returns."""
 
 _MARK = b"etcdtui-job 1 "
 _STATES: dict[str, State] = {s: s for s in ("absent", "running", "ended", "vanished")}
@@ -40,7 +44,7 @@ _STATES: dict[str, State] = {s: s for s in ("absent", "running", "ended", "vanis
 
 @dataclass(frozen=True, slots=True)
 class Job:
-    """A command, and the folder of its record on the host (``directory``/``id``). Id: a-z, digits, ``-``."""
+    """A command whose record on the host is ``directory``/``id``. The id consists of a-z, 0-9 and ``-``."""
 
     id: str
     directory: str
@@ -48,7 +52,10 @@ class Job:
 
     def __post_init__(self) -> None:
         if not re.fullmatch(r"[a-z0-9][a-z0-9-]*", self.id) or len(self.id) > LONGEST_ID:
-            raise ConfigError(f"{self.id!r} is no id of a job: only a-z, 0-9 and '-', {LONGEST_ID} at most.")
+            raise ConfigError(
+                f"{self.id!r} is not a valid job ID: use only a-z, 0-9 and '-', "
+                f"and at most {LONGEST_ID} characters."
+            )
         _check(self.directory)
         if not self.argv:
             raise ConfigError(f"The job {self.id} has no command.")
@@ -58,10 +65,10 @@ class Job:
 
 @dataclass(frozen=True, slots=True)
 class JobState:
-    """The state of a job. ``stdout`` and ``stderr`` contain the output after the given offsets.
+    """The state of a job. ``stdout`` and ``stderr`` contain the output after the requested offsets.
 
-    ``elapsed`` is in seconds by the host's clock, ``started`` in seconds since 1970. ``more``: there is more
-    output than one look returns. ``status`` is the exit code of an ended job. ``measured`` is in bytes.
+    ``elapsed`` is in seconds by the host's clock, and ``started`` in epoch seconds. ``has_more_output`` is
+    set if there is more output than one poll returns. ``status`` is the exit code of a finished job.
     """
 
     state: State
@@ -77,7 +84,7 @@ class JobState:
 
 
 def start(runner: Runner, job: Job, timeout: float, *, by: str = "") -> Literal["started", "already"]:
-    """Start ``job`` unless its record exists. Raises CommandFailed, and what ``Runner.run`` raises."""
+    """Start ``job`` unless its record exists. Raises CommandFailed and the errors of ``Runner.run``."""
     who = " ".join((by or f"{user_name()}@{socket.gethostname()}").split())
     # The script runs with the command's sudo. A second one would write its warnings into the job's output.
     done = _run(runner, job, "start", (who, *split_sudo(job.argv)[1]), timeout)
@@ -97,14 +104,14 @@ def look(
     measure: str | None = None,
     timeout: float = 10.0,
 ) -> JobState:
-    """The state of ``job``, with its output from the offsets on.
+    """Return the state of ``job``, with its output starting at the given offsets.
 
-    ``measure`` is a path prefix: the sizes of all files with that prefix, and of those in folders with that
-    prefix, are added up. Raises CommandFailed, UnexpectedOutput, and the errors of ``Runner.run``.
+    If ``measure_prefix`` is set, the sizes of all files whose path starts with it are added up, including the
+    files in matching directories. Raises CommandFailed, UnexpectedOutput and the errors of ``Runner.run``.
     """
     arguments = (str(offset_out), str(offset_err), str(BLOCK), measure or "")
     done = _run(runner, job, "look", arguments, timeout)
-    line, body = _answer(runner, job, done, f"the job {job.id} cannot be looked at")
+    line, body = _answer(runner, job, done, f"the state of the job {job.id} cannot be read")
     try:
         state, status, began, now, end, out, err, more, measured = line
         stdout, stderr = body[: int(out)], body[int(out) : int(out) + int(err)]
@@ -129,37 +136,37 @@ def look(
 
 
 def cancel(runner: Runner, job: Job, timeout: float, *, patience: int = 3) -> JobState:
-    """Terminate ``job`` and its children, after ``patience`` seconds by SIGKILL; returns the state
-    afterwards.
+    """Terminate ``job`` and its children, with SIGKILL after ``grace_seconds``, and return its new state.
 
-    A job that is not running is left as it is. Raises CommandFailed if it survives.
+    A job that is not running is left alone. Raises CommandFailed if the job survives.
     """
     done = _run(runner, job, "cancel", (str(max(1, patience)),), timeout)
     (state,), _ = _answer(runner, job, done, f"the job {job.id} cannot be cancelled")
     if state == "running":
-        raise _failed(runner, job, f"the job {job.id} does not end, not even by force", done)
+        raise _failed(runner, job, f"the job {job.id} is still running after SIGKILL", done)
     return look(runner, job, timeout=timeout)
 
 
 def forget(runner: Runner, job: Job, timeout: float) -> None:
-    """Remove the record of a job that does not run. Raises NotAllowed while it runs, and CommandFailed."""
+    """Remove the record of a job. Raises NotAllowed if it is still running, and CommandFailed."""
     done = _run(runner, job, "forget", (), timeout)
     (state,), _ = _answer(runner, job, done, f"the record of the job {job.id} cannot be removed")
     if state == "running":
         raise NotAllowed(
-            f"The job {job.id} on {runner.host} still runs; its record stays.",
+            f"The job {job.id} on {runner.host} is still running, so its record was kept.",
             "Cancel it first.",
             code=Refusal.BUSY,
         )
 
 
 def failure(done: Completed, directory: str) -> tuple[str, str]:
-    """Why a script in the jobs folder failed, as a clause, and what to do; for locks, too."""
+    """Return a clause that says why a job or lock script failed, and a hint on what to do."""
     if done.status != FOREIGN:
         return done.reason, ""
     folder = directory.rstrip("/")
     move = shlex.join(("sudo", "mv", "-T", folder, f"{folder}.untrusted"))
-    return f"{folder} cannot be trusted, {done.reason}", f"Check who made it, then move it away there: {move}"
+    hint = f"Check who created it, then move it away on that host: {move}"
+    return f"{folder} cannot be trusted, {done.reason}", hint
 
 
 def _run(runner: Runner, job: Job, verb: str, arguments: Sequence[str], timeout: float) -> Completed:
@@ -169,7 +176,7 @@ def _run(runner: Runner, job: Job, verb: str, arguments: Sequence[str], timeout:
 
 
 def _answer(runner: Runner, job: Job, done: Completed, what: str) -> tuple[list[str], bytes]:
-    """The fields of the marked line and the bytes after it; a login shell may print something before."""
+    """Return the fields of the marked line and the bytes after it. Login messages before it are skipped."""
     if not done.ok:
         raise _failed(runner, job, what, done)
     if _MARK not in done.stdout:
@@ -190,7 +197,7 @@ def _failed(runner: Runner, job: Job, what: str, done: Completed) -> CommandFail
 
 
 def _unreadable(runner: Runner, done: Completed) -> UnexpectedOutput:
-    return UnexpectedOutput(f"{runner.host} answered something unreadable about a job: {done.stdout[:80]!r}.")
+    return UnexpectedOutput(f"{runner.host} returned an unreadable job status: {done.stdout[:80]!r}.")
 
 
 def _number(word: str) -> int | None:
@@ -199,4 +206,4 @@ def _number(word: str) -> int | None:
 
 def _check(directory: str) -> None:
     if not directory.startswith("/") or directory.strip("/") == "" or ".." in directory.split("/"):
-        raise ConfigError(f"{directory!r} is no directory for jobs: it must be absolute, and not the root.")
+        raise ConfigError(f"{directory!r} is not a valid jobs directory: use an absolute path other than /.")

@@ -1,4 +1,4 @@
-"""Runner for commands on this machine, if it is a control plane host itself."""
+"""A runner for commands on this machine, for when it is itself a control plane host."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from etcdtui.remote.runner import Completed
 
 
 class LocalRunner:
-    """All methods may be called from any thread."""
+    """Runs commands on this machine. All methods are thread-safe."""
 
     def __init__(self, host: str = "localhost") -> None:
         self.host = host
@@ -27,15 +27,15 @@ class LocalRunner:
     def run(
         self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"", limit: int = OUTPUT_LIMIT
     ) -> Completed:
-        """Run a command to its end; after ``timeout`` it is killed with its children.
+        """Run a command to completion. After ``timeout``, it is killed along with its children.
 
-        A command that is not found ends with status 127, as in a shell; one killed by a signal with 128 + its
-        number. Raises also UnexpectedOutput beyond ``limit`` bytes of output.
+        As in a shell, the status is 127 for a command that is not found, and 128 plus the signal number for
+        one that is killed. Also raises UnexpectedOutput if the output exceeds ``limit`` bytes.
         """
         deadline = time.monotonic() + timeout
         command: Sequence[str] = argv
         if wrap.split_sudo(argv)[0]:
-            # Only a process inside sudo can end what sudo started; and sudo prints messages of its own.
+            # Only a process inside sudo can kill what sudo started. sudo also prints messages of its own.
             command = wrap.framed(wrap.bounded(argv, timeout, _has_timeout()))
         capture = Capture(self.host, tuple(argv), limit)
         rest = memoryview(stdin)
@@ -67,7 +67,7 @@ class LocalRunner:
         return LocalStream(self._start(wrap.framed(argv) if by_sudo else argv), self.host, marked=by_sudo)
 
     def reconnect(self) -> None:
-        """Nothing to reset: there is no connection."""
+        """Do nothing, because there is no connection."""
 
     def close(self) -> None:
         with self._lock:
@@ -83,7 +83,7 @@ class LocalRunner:
             try:
                 process = Process(argv, self._forget)
             except (FileNotFoundError, PermissionError, NotADirectoryError) as exc:
-                # An exit code instead of an error, as over SSH, where the shell reports it.
+                # Return an exit code instead of raising, to match what the shell does over SSH.
                 code = "127" if isinstance(exc, FileNotFoundError) else "126"
                 words = ("sh", "-c", 'echo "$1" >&2; exit "$2"', "sh", f"{argv[0]}: {exc.strerror}", code)
                 process = Process(words, self._forget)
@@ -97,12 +97,12 @@ class LocalRunner:
             self._running.discard(process)
 
     def _gone(self) -> Unreachable:
-        return Unreachable(f"A command on {self.host} was ended: etcdtui let go of that host.")
+        return Unreachable(f"A command on {self.host} was stopped: etcdtui has disconnected from that host.")
 
 
 @functools.cache
 def _has_timeout() -> bool:
-    """The result of ``wrap.PROBE`` on this machine."""
+    """Return whether ``TIMEOUT_PROBE_COMMAND`` succeeds on this machine."""
     try:
         return subprocess.run(wrap.PROBE, capture_output=True, timeout=5).returncode == 0
     except (OSError, subprocess.TimeoutExpired):
@@ -122,20 +122,20 @@ class LocalStream:
         while True:
             rest = self._process.feed(rest)
             if self._process.deaf or self._process.stopped:
-                raise Unreachable(f"The command on {self._host} ended.")
+                raise Unreachable(f"The command on {self._host} has exited.")
             if not len(rest):
                 return
             if not self._process.wait_for_room(deadline):
-                raise TimedOut(f"{self._host} took no more input within {timeout:g} s.")
+                raise TimedOut(f"{self._host} accepted no more input within {timeout:g} s.")
 
     def receive(self, timeout: float) -> bytes:
         deadline = time.monotonic() + timeout
         while True:
             ready = self._process.wait(deadline)
             if self._process.stopped:
-                raise Unreachable(f"A command on {self._host} was ended: etcdtui let go of it.")
+                raise Unreachable(f"A command on {self._host} was stopped by etcdtui.")
             if not ready:
-                raise TimedOut(f"{self._host} said nothing for {timeout:g} s.")
+                raise TimedOut(f"{self._host} sent no output for {timeout:g} s.")
             if out := self._frames.feed(*self._process.take()):
                 return out
             if self._process.ended:

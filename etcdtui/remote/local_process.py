@@ -1,4 +1,4 @@
-"""A child process in its own session, with non-blocking pipes; any thread can end it."""
+"""A child process in its own session, with non-blocking pipes. Any thread can kill it."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ PATIENCE = 0.3
 
 
 class Process:
-    """Starts at once. One reader and one writer may use it concurrently; any thread may call ``close``."""
+    """A process that starts as soon as it is created.
+
+    One reader and one writer may use it at the same time, and any thread may call ``close``.
+    """
 
     def __init__(self, argv: Sequence[str], forget: Callable[[Process], None]) -> None:
         self._popen = subprocess.Popen(
@@ -36,17 +39,17 @@ class Process:
         self._out, self._err = self._popen.stdout.fileno(), self._popen.stderr.fileno()
         for number in (self._in, self._out, self._err):
             os.set_blocking(number, False)
-        # A byte in this pipe wakes reader and writer permanently. Files are
-        # closed only when neither is inside.
+        # A byte in this pipe wakes the reader and the writer for good. The descriptors are closed only
+        # while neither of them is using one.
         self._woken, self._bell = os.pipe()
         self._reading, self._writing, self._ending = threading.Lock(), threading.Lock(), threading.Lock()
         self._open = {self._out, self._err}
         self._in_open = True
         self._closed = False
         self.stopped = False
-        """Somebody called ``stop`` or ``close``."""
+        """Whether ``stop`` or ``close`` was called."""
         self.deaf = False
-        """It no longer reads its input."""
+        """Whether the process no longer reads its input."""
 
     def __enter__(self) -> Process:
         return self
@@ -56,11 +59,11 @@ class Process:
 
     @property
     def ended(self) -> bool:
-        """Whether both outputs have ended."""
+        """Whether both outputs have reached end of file."""
         return not self._open
 
     def wait(self, deadline: float, writing: bool = False) -> bool:
-        """Wait for output, for room for input if ``writing``, or for the end; False at the deadline."""
+        """Wait for output, end of file or, if ``writing``, a writable input. Return False at the deadline."""
         with self._reading:
             if self.ended or self.stopped:
                 return True
@@ -68,34 +71,34 @@ class Process:
             return self._select(self._open, write, deadline)
 
     def wait_for_room(self, deadline: float) -> bool:
-        """Wait until the process accepts input again; False at the deadline."""
+        """Wait until the process accepts input again. Return False at the deadline."""
         with self._writing:
             return self.stopped or self.deaf or self._select((), (self._in,), deadline)
 
     def take(self) -> tuple[bytes, bytes]:
-        """New bytes of standard output and standard error; never blocks."""
+        """Return new bytes of standard output and standard error, without blocking."""
         with self._reading:
             return self._read(self._out), self._read(self._err)
 
     def feed(self, data: memoryview) -> memoryview:
-        """Write as much as fits and return the rest; empty if the process has closed its input."""
+        """Write as much as fits and return the rest, which is empty if the process closed its input."""
         with self._writing:
             try:
                 while len(data) and not self.deaf and not self.stopped:
                     data = data[os.write(self._in, data[:BLOCK]) :]
             except BlockingIOError:
                 return data
-            except OSError:  # a command may end without reading its input
+            except OSError:  # a command may exit without reading its input
                 self.deaf = True
             return data[len(data) :] if self.deaf else data
 
     def end_input(self) -> None:
-        """Close its standard input."""
+        """Close the standard input of the process."""
         with self._writing:
             self._end_input()
 
     def status(self, deadline: float) -> int | None:
-        """Exit code as in a shell (128 + signal), or None if it has not ended by the deadline."""
+        """Return the exit code as a shell would (128 + signal), or None if still running at the deadline."""
         try:
             code = self._popen.wait(max(0.0, deadline - time.monotonic()))
         except subprocess.TimeoutExpired:
@@ -111,7 +114,7 @@ class Process:
                 self._kill()
 
     def close(self) -> None:
-        """Kill the process and free its resources. Safe from any thread, and twice."""
+        """Kill the process and free its resources. It is safe to call twice, and from any thread."""
         self.stop()
         with self._ending, self._reading, self._writing:
             if self._closed:

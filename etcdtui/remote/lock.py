@@ -1,6 +1,7 @@
-"""The lock on a host that keeps a second operator out: take, refresh, release, take over, and break if stale.
+"""Take, refresh, release, take over or break the lock on a host that keeps a second operator out.
 
-It belongs to a run, identified by its id, so a resumed run in another process recognises its own lock.
+A lock belongs to a run, identified by its id, so a run that is resumed in another process recognises its own
+lock.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ class LockResult(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """The claimant of a lock: the run, its operator (user@machine), and its title."""
+    """A claim on a lock: the run, its operator (user@machine), and its title."""
 
     run: str
     who: str
@@ -41,36 +42,41 @@ class Claim:
 
     def __post_init__(self) -> None:
         if not lock_state.RUN.match(self.run):
-            raise ConfigError(f"{self.run!r} is no name of a run.")
+            raise ConfigError(f"{self.run!r} is not a valid run name.")
 
 
 @dataclass(frozen=True, slots=True)
 class LockReply:
-    """``lock`` is the one that exists now."""
+    """The result of a lock request, and the lock that exists afterwards."""
 
     word: LockResult
     lock: Lock | None = None
 
 
 def take(runner: Runner, layout: Layout, claim: Claim, timeout: float) -> LockReply:
-    """TAKEN, MINE or HELD. Raises CommandFailed if no lock can be created, and as ``Runner.run``."""
+    """Try to take the lock. The result is TAKEN, MINE or HELD.
+
+    Like every function here, this raises CommandFailed if the script fails, and the errors of ``Runner.run``.
+    """
     rest = lock_state.rest(claim.who, claim.title, claim.cluster)
     return _ask(runner, layout, script("locks/take"), (claim.run, rest), timeout)
 
 
 def refresh(runner: Runner, layout: Layout, run: str, timeout: float) -> LockReply:
-    """MINE, HELD or GONE. Raises as ``take``."""
+    """Refresh the lock of ``run``. The result is MINE, HELD or GONE."""
     return _ask(runner, layout, script("locks/refresh"), (run,), timeout)
 
 
 def lift(runner: Runner, layout: Layout, run: str, timeout: float) -> LockReply:
-    """Release the lock of ``run``: GONE, or HELD by another run, whose lock stays. Raises as ``take``."""
+    """Release the lock of ``run``. The result is GONE, or HELD if another run has it, whose lock stays."""
     return _ask(runner, layout, script("locks/lift"), (run,), timeout)
 
 
 def take_over(runner: Runner, layout: Layout, claim: Claim, theirs: str, timeout: float) -> LockReply:
-    """Replace the lock of the ended run ``theirs``, so that it is never free. TAKEN, MINE or HELD. Raises as
-    ``take``."""
+    """Replace the lock of the finished ``other_run`` without ever leaving it free.
+
+    The result is TAKEN, MINE or HELD.
+    """
     return _replace(runner, layout, claim, theirs, "", timeout, "")
 
 
@@ -83,8 +89,10 @@ def break_stale(
     timeout: float,
     stale: float = STALE,
 ) -> LockReply:
-    """Replace the lock of the run ``theirs``, if it still exists and is still stale; the new one records
-    ``reason``. TAKEN, MINE or HELD. Raises as ``take``."""
+    """Replace the lock of ``other_run`` if it still exists and is still stale.
+
+    The new lock records ``reason``. The result is TAKEN, MINE or HELD.
+    """
     return _replace(runner, layout, claim, theirs, reason, timeout, str(int(stale)))
 
 
@@ -92,7 +100,7 @@ def _replace(
     runner: Runner, layout: Layout, claim: Claim, theirs: str, reason: str, timeout: float, stale: str
 ) -> LockReply:
     if theirs and not lock_state.RUN.match(theirs):
-        raise ConfigError(f"{theirs!r} is no name of a run.")
+        raise ConfigError(f"{theirs!r} is not a valid run name.")
     rest = lock_state.rest(claim.who, claim.title, claim.cluster, reason)
     return _ask(runner, layout, script("locks/break"), (claim.run, rest, theirs, stale), timeout)
 
@@ -102,7 +110,7 @@ def _ask(
 ) -> LockReply:
     # With a trailing slash the host would follow a symbolic link instead of checking it.
     directory = layout.at(layout.jobs).rstrip("/")
-    # Only a sudo that jobs recognise in their commands: both must use the folder as the same user.
+    # Use sudo only in the form that jobs recognise, because both must access the directory as the same user.
     sudo, _ = split_sudo(layout.sudo)
     done = runner.run((*sudo, "sh", "-c", script, "etcdtui-lock", directory, *arguments), timeout=timeout)
     if not done.ok:
@@ -113,9 +121,7 @@ def _ask(
         return LockReply(LockResult(word), lock_state.parse_lock(stamped))
     except ValueError as exc:
         shown = clean(done.out().strip(), 80) if not marked else clean(word, 80)
-        raise UnexpectedOutput(
-            f"{runner.host} answered something unreadable about a lock: {shown!r}."
-        ) from exc
+        raise UnexpectedOutput(f"{runner.host} returned an unreadable lock status: {shown!r}.") from exc
 
 
 def _failed(runner: Runner, directory: str, done: Completed) -> CommandFailed:

@@ -11,10 +11,10 @@ from etcdtui.remote.runner import Completed
 from etcdtui.text import clean
 
 OUTPUT_LIMIT = 8 * 1024 * 1024
-"""Most bytes of standard output and error together that ``run`` keeps; for more use ``stream``."""
+"""How much standard output and standard error, combined, ``run`` keeps. Use ``stream`` for more."""
 
 MOMENT = 0.5
-"""Seconds after the deadline to read a result that has arrived: Ctrl-Z may have stopped this process."""
+"""Extra time after the deadline to read a result that has arrived, in case Ctrl-Z suspended this process."""
 
 
 class Capture:
@@ -37,7 +37,7 @@ class Capture:
 
 
 def short(argv: Sequence[str]) -> str:
-    """The command in one line for messages, at most 80 characters; one of our scripts appears as its name."""
+    """Format a command on one line of at most 80 characters. etcdtui's own scripts appear by name."""
     words = split_sudo(argv)[1] or tuple(argv)
     if len(words) > 3 and words[1] == "-c" and "\n" in words[2]:
         return clean(words[3], 80)
@@ -45,8 +45,8 @@ def short(argv: Sequence[str]) -> str:
 
 
 def slow(host: str, argv: Sequence[str], timeout: float) -> TimedOut:
-    """The error of a command that took longer than ``timeout`` seconds."""
+    """Return the error for a command that took longer than ``timeout`` seconds."""
     return TimedOut(
-        f"On {host} {short(argv)} did not end within {timeout:g} s.",
-        "Something it waits for hangs: a disk, a mount, a service. Look at that host.",
+        f"On {host}, {short(argv)} did not finish within {timeout:g} s.",
+        "It may be waiting for a hung disk, mount or service. Check that host.",
     )

@@ -1,4 +1,4 @@
-"""Round-trip time to a host, and proof that it answers, by an echo from a running ``cat``."""
+"""Check that a host responds and measure the round-trip time, using the echo of a running ``cat``."""
 
 from __future__ import annotations
 
@@ -9,17 +9,17 @@ from etcdtui.errors import TimedOut, Unreachable
 from etcdtui.etcd.stderr_causes import last_words
 from etcdtui.remote.runner import Runner, Stream
 
-RESTART = 4.0  # seconds for a new stream after one has ended
+RESTART = 4.0  # seconds to open a new stream after one has closed
 
 
 class _EchoEnded(Unreachable):
-    """``cat`` ended without a word."""
+    """``cat`` exited without an error message."""
 
 
 class Ping:
-    """Measures round trips over ``runner``. Opens its stream at the first ``ping`` and after a failure.
+    """Measures round trips over ``runner``. The stream opens at the first ``ping`` and after a failure.
 
-    ``head`` is a prefix that selects where the command runs.
+    ``prefix`` is put before the command, and selects where it runs.
     """
 
     def __init__(self, runner: Runner, head: tuple[str, ...] = ()) -> None:
@@ -30,23 +30,26 @@ class Ping:
         self._count = 0
 
     def ping(self, timeout: float) -> float:
-        """Seconds of one round trip. Raises TimedOut if the host is frozen, else as ``stream``."""
+        """Return the seconds that one round trip takes.
+
+        Raises TimedOut if the host is frozen, and otherwise the errors of ``Runner.stream``.
+        """
         with self._lock:
             try:
                 return self._measure(timeout)
-            except _EchoEnded:  # the host reported that end, so it is there: only a second one counts
+            except _EchoEnded:  # the host reported the exit, so it is up; try once more
                 return self._measure(max(timeout, RESTART))
 
     def _measure(self, timeout: float) -> float:
         deadline = time.monotonic() + timeout
         if self._stream is None:
             self._stream = self._runner.stream(self._words, timeout=timeout)
-            # The first line includes the start of cat.
+            # The first round trip also includes the time for cat to start.
             self._trip(deadline, timeout)
         return self._trip(deadline, timeout)
 
     def close(self) -> None:
-        """Close the stream, but not the runner. A ping under way ends with an error."""
+        """Close the stream, but not the runner. A ping in progress fails with an error."""
         stream, self._stream = self._stream, None
         if stream is not None:
             stream.close()
@@ -54,7 +57,7 @@ class Ping:
     def _trip(self, deadline: float, timeout: float) -> float:
         stream = self._stream
         if stream is None:
-            raise Unreachable(f"{self._runner.host} is no longer watched: etcdtui let go of it.")
+            raise Unreachable(f"{self._runner.host} is no longer monitored: etcdtui has disconnected.")
         self._count += 1
         line = b"%d\n" % self._count
         got = b""
@@ -70,7 +73,7 @@ class Ping:
             self._drop(stream)
             raise TimedOut(
                 f"{self._runner.host} does not answer: no echo within {timeout:g} s.",
-                "The machine or the way to it is frozen.",
+                "The machine or the connection to it is frozen.",
             ) from exc
         except BaseException:
             self._drop(stream)
@@ -78,8 +81,8 @@ class Ping:
         if got != line:
             self._drop(stream)
             raise Unreachable(
-                f"{self._runner.host} sends back something else than it was sent.",
-                "The login shell of this account may print something: check its .bashrc and .profile.",
+                f"{self._runner.host} echoed something other than what was sent.",
+                "The login shell of this account may be printing something. Check its .bashrc and .profile.",
             )
         return time.monotonic() - started
 
@@ -89,16 +92,17 @@ class Ping:
         except TimedOut:
             raise
         except Unreachable:
-            pass  # the command may have ended before: reading says why
+            pass  # the command may have exited; the next read reports why
 
     def _ended(self, stream: Stream) -> Unreachable:
         said = last_words(stream.stderr().decode("utf-8", "replace"), 99)
         if not said:
-            kind = _EchoEnded if self._stream is stream else Unreachable  # after ``close`` none is opened
-            return kind(f"{self._runner.host} ended the echo that shows whether it is there.")
+            # After ``close``, do not trigger a retry, which would open a new stream.
+            kind = _EchoEnded if self._stream is stream else Unreachable
+            return kind(f"The command that checks whether {self._runner.host} is up has exited.")
         return Unreachable(
-            f"{self._runner.host} lets this user in, but runs no command: {said.rstrip('.')}.",
-            "Log in as a user with a shell and sudo: core on OpenShift.",
+            f"{self._runner.host} accepts this login but does not run commands: {said.rstrip('.')}.",
+            "Log in as a user with a shell and sudo (core on OpenShift).",
         )
 
     def _drop(self, stream: Stream) -> None:

@@ -1,6 +1,6 @@
-"""Interface of all transports to a host: run a command, stream one, close.
+"""The interface of every transport to a host: run a command, stream a command, close.
 
-Any thread may close a Runner; calls under way then end with an error.
+Any thread may close a Runner. Calls in progress then fail with an error.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from etcdtui.etcd.stderr_causes import last_words
 
 @dataclass(frozen=True, slots=True)
 class Completed:
-    """A command that ended. ``status`` is its exit code, never 0 after a signal."""
+    """The result of a finished command. ``status`` is its exit code, which is never 0 after a signal."""
 
     argv: tuple[str, ...]
     status: int
@@ -33,51 +33,52 @@ class Completed:
 
     @property
     def reason(self) -> str:
-        """Why it failed, as a clause: its last words, or else its exit code."""
+        """Why the command failed, as a clause: its last error line, or otherwise its exit code."""
         return last_words(self.err()).rstrip(".") or f"exit code {self.status}"
 
 
 class Stream(Protocol):
-    """A running command: bytes in, bytes out, until closed."""
+    """A running command that exchanges bytes until it is closed."""
 
     def send(self, data: bytes, timeout: float) -> None:
         """Write all of ``data``. Raises TimedOut or Unreachable."""
 
     def receive(self, timeout: float) -> bytes:
-        """Next bytes of standard output; ``b""`` at its end. Raises TimedOut after ``timeout`` seconds."""
+        """Return the next bytes of standard output, or ``b""`` at its end. Raises TimedOut."""
 
     def stderr(self) -> bytes:
-        """Standard error so far (bounded)."""
+        """Return the standard error so far, up to a size limit."""
 
     def status(self) -> int | None:
-        """Exit code, or None while it runs or if none was received."""
+        """Return the exit code, or None if the command is running or no code was received."""
 
     def close(self) -> None:
-        """End the command. Safe from any thread, and twice."""
+        """Stop the command. It is safe to call this twice, and from any thread."""
 
 
 class Runner(Protocol):
-    """One host over one transport."""
+    """Runs commands on one host over one transport."""
 
     @property
     def host(self) -> str:
-        """The host's name for the user."""
+        """The host's name as shown to the user."""
 
     def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> Completed:
-        """Run a command to its end, within ``timeout`` seconds in total. A non-zero exit is a result, not an
-        error.
+        """Run a command to completion within ``timeout`` seconds in total.
 
-        Raises Unreachable (and its subclasses), AuthFailed, HostKeyUnknown, HostKeyChanged.
+        A non-zero exit code is a result, not an error. Raises Unreachable and its subclasses, AuthFailed,
+        HostKeyUnknown or HostKeyChanged.
         """
 
     def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> Stream:
-        """Start a command and return at once; ``timeout`` bounds the start only. Raises as ``run``.
+        """Start a command and return at once. ``timeout`` limits only the start. Raises like ``run``.
 
-        ``bulk``: it moves much data, which would hold up other commands on the same connection.
+        Set ``bulk`` if the command moves a lot of data, which would hold up other commands on the same
+        connection.
         """
 
     def reconnect(self) -> None:
-        """Skip the pause after a failed connection, because the user asked: the next call tries at once."""
+        """Skip the backoff after a failed connection, so that the next call tries at once."""
 
     def close(self) -> None:
-        """Close all connections. Calls under way end with an error."""
+        """Close all connections. Calls in progress fail with an error."""

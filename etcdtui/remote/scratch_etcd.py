@@ -1,8 +1,8 @@
-"""A temporary local etcd, restored from a snapshot for a rehearsal, isolated and removed afterwards.
+"""A temporary, isolated etcd on this machine, restored from a snapshot for a rehearsal.
 
-It listens only on Unix sockets in a folder of mode 0700: no port is opened, no other user has access, and it
-cannot reach a cluster. However etcdtui ends, a small process (``children.reaper``) kills it and deletes its
-folder.
+It listens only on Unix sockets in a directory with mode 0700. No port is opened, no other user has access,
+and it cannot reach a cluster. No matter how etcdtui exits, a small process (``children.reaper``) kills this
+etcd and deletes its directory.
 """
 
 from __future__ import annotations
@@ -32,15 +32,15 @@ from etcdtui.text import age, clean, reason
 
 NAME = "rehearsal"
 CLIENT, PEER = "client:1", "peer:1"
-"""Unix sockets in its folder, named like a host and a port, as etcd requires."""
+"""Unix sockets in its directory. etcd requires them to be named like a host and a port."""
 
-LONGEST = 100  # bytes of a socket's path, limited by the system
-WAL = 160 << 20  # bytes that etcd writes besides its database: each log file is preallocated at 64 MB
-RESTORE = 900.0  # seconds for the restore, which reads and writes the whole database
+LONGEST = 100  # a limit of the operating system
+WAL = 160 << 20  # written besides the database; each log file is preallocated at 64 MB
+RESTORE = 900.0  # seconds; the restore reads and writes the whole database
 START = 120.0  # seconds until it serves reads
-ASK = 30.0  # seconds for one answer
+ASK = 30.0  # seconds
 _TICK = 0.05
-_ROOM = "Make room there, or name another folder in TMPDIR."
+_ROOM = "Free up space there, or set TMPDIR to another directory."
 _NO_ROOM = "no space left on device"
 _OF_THIS_MACHINE = (
     _NO_ROOM,
@@ -48,12 +48,12 @@ _OF_THIS_MACHINE = (
     *("cannot allocate memory", "too many open files", "disk quota exceeded", "input/output error"),
     *("unknown command", "unknown flag"),
 )
-"""Errors of this machine, not of the snapshot."""
-_OURS = ("ETCD_", "ETCDCTL_", "ETCDUTL_")  # environment variables that would change the programs' behaviour
+"""Errors that are caused by this machine rather than by the snapshot."""
+_OURS = ("ETCD_", "ETCDCTL_", "ETCDUTL_")  # these would change how the programs behave
 
 
 class Died(EtcdTuiError):
-    """An etcd program ended unexpectedly. ``ours``: because of this machine, not of the snapshot."""
+    """An etcd program failed. ``is_local_fault`` is set if the cause is this machine, not the snapshot."""
 
     def __init__(self, message: str, hint: str = "", *, ours: bool = False) -> None:
         super().__init__(message, hint)
@@ -62,7 +62,7 @@ class Died(EtcdTuiError):
 
 @dataclass(frozen=True, slots=True)
 class KeyRecord:
-    """One key in etcd: revisions, version, lease, and the value."""
+    """One key in etcd, with its revisions, version, lease and value."""
 
     created: int
     modified: int
@@ -72,7 +72,11 @@ class KeyRecord:
 
 
 class ScratchEtcd:
-    """A context manager. Raises LocalFault (no room), Died, Cancelled, UnexpectedOutput."""
+    """A context manager for the temporary etcd.
+
+    Its methods raise LocalFault (for example on a full disk), ScratchEtcdFailed, Cancelled or
+    UnexpectedOutput.
+    """
 
     def __init__(self, binaries: Binaries, cancelled: Callable[[], bool]) -> None:
         self._binaries, self._cancelled = binaries, cancelled
@@ -81,14 +85,15 @@ class ScratchEtcd:
         self.folder = Path()
 
     def __enter__(self) -> Self:
-        with faults("A folder for the rehearsal cannot be made"):
-            # mkdtemp creates it with mode 0700. A short prefix, because a socket's path has a limit.
+        with faults("A directory for the rehearsal cannot be created"):
+            # mkdtemp creates it with mode 0700. The prefix is short because socket paths are limited in
+            # length.
             self.folder = Path(tempfile.mkdtemp(prefix="etcdtui-"))
         try:
             if len(os.fsencode(self.folder / CLIENT)) > LONGEST:
                 raise LocalFault(
-                    f"{self.folder} has too long a name for a socket in it.",
-                    "Name a shorter folder in TMPDIR.",
+                    f"The path {self.folder} is too long to hold a socket.",
+                    "Set TMPDIR to a shorter path.",
                 )
             self._reaper = Reaper()
             self._reaper.remove(self.folder)
@@ -103,11 +108,11 @@ class ScratchEtcd:
 
     @property
     def database(self) -> Path:
-        """The database file; to be read while etcd does not run."""
+        """The database file. Read it only while etcd is not running."""
         return self.folder / "data" / "member" / "snap" / "db"
 
     def status_of(self, snapshot: Path) -> Mapping[str, Any]:
-        """The output of etcd's own ``snapshot status``: revision, totalKey, totalSize, hash."""
+        """Return the output of etcd's own ``snapshot status``: revision, totalKey, totalSize and hash."""
         done = self._run(
             "status", [*self._tool, "snapshot", "status", str(snapshot.absolute()), "-w", "json"]
         )
@@ -116,11 +121,14 @@ class ScratchEtcd:
         except ValueError:
             status = None
         if not isinstance(status, dict):
-            raise UnexpectedOutput(f"{self._tool[0]} says nothing readable of {snapshot.name}.")
+            raise UnexpectedOutput(f"{self._tool[0]} printed an unreadable status for {snapshot.name}.")
         return status
 
     def restore(self, snapshot: Path, *, sealed: bool = True) -> None:
-        """Restore the file into the data folder; it is only read. ``sealed``: it ends with its digest."""
+        """Restore the snapshot into the data directory without changing the file.
+
+        ``has_digest`` says whether the file ends with its digest.
+        """
         room_for(self.folder, snapshot.stat().st_size + WAL, _ROOM)
         words = [
             "snapshot",
@@ -136,7 +144,7 @@ class ScratchEtcd:
         self._run("restore", [*self._tool, *words, *cluster, *([] if sealed else ["--skip-hash-check"])])
 
     def start(self) -> None:
-        """Start it; returns when it serves reads."""
+        """Start etcd and wait until it serves reads."""
         client, peer = f"unix://{CLIENT}", f"unix://{PEER}"
         words = [str(self._binaries.etcd), "--name", NAME, "--data-dir", str(self.folder / "data")]
         words += ["--listen-client-urls", client, "--advertise-client-urls", client]
@@ -151,14 +159,14 @@ class ScratchEtcd:
                     return
             if time.monotonic() - began > START:
                 raise Died(
-                    f"The restored etcd serves no reads after {age(START)}: {self._last('etcd')}.",
-                    "Try again when this machine has less to do.",
+                    f"The restored etcd is not serving reads after {age(START)}: {self._last('etcd')}.",
+                    "Try again when this machine is less busy.",
                     ours=True,
                 )
             self._pause()
 
     def stop(self) -> None:
-        """Stop etcd cleanly; its database may then be read."""
+        """Stop etcd cleanly, so that its database can be read."""
         process, self._etcd = self._etcd, None
         if process is not None:
             processes.stop(process, 10.0)
@@ -166,7 +174,7 @@ class ScratchEtcd:
             self._reaper.forget(process.pid)
 
     def ask(self, path: str, body: Mapping[str, Any]) -> Mapping[str, Any]:
-        """One request to the JSON gateway. Raises UnexpectedOutput for a refusal, OSError."""
+        """Send a request to the JSON gateway. Raises UnexpectedOutput for an error response, or OSError."""
         with contextlib.closing(_Connection(self.folder / CLIENT)) as connection:
             connection.request("POST", f"/v3/{path}", json.dumps(body), {"Content-Type": "application/json"})
             answer = connection.getresponse()
@@ -176,12 +184,12 @@ class ScratchEtcd:
         except ValueError:
             reply = {}
         if answer.status != 200 or not isinstance(reply, dict):
-            reason = reply.get("error") or reply.get("message") if isinstance(reply, dict) else ""
-            raise UnexpectedOutput(f"The restored etcd answers {answer.status}: {clean(str(reason), 200)}.")
+            reason = (reply.get("error") or reply.get("message")) if isinstance(reply, dict) else ""
+            raise UnexpectedOutput(f"The restored etcd answered {answer.status}: {clean(str(reason), 200)}.")
         return reply
 
     def read(self, path: str, body: Mapping[str, Any]) -> Mapping[str, Any]:
-        """``ask`` for a running etcd: connection errors are raised as Died."""
+        """Send a request to the running etcd. Connection errors are raised as ScratchEtcdFailed."""
         try:
             return self.ask(path, body)
         except (OSError, http.client.HTTPException) as exc:
@@ -190,16 +198,16 @@ class ScratchEtcd:
             raise Died(f"The restored etcd does not answer: {reason(exc)}.", ours=True) from exc
 
     def revision(self) -> int:
-        """The current revision."""
+        """Return the current revision."""
         return int(self.read("maintenance/status", {}).get("header", {}).get("revision", 0))
 
     def count(self, revision: int) -> int:
-        """Number of keys at that revision."""
+        """Return the number of keys at that revision."""
         everything = {"key": _b64(b"\0"), "range_end": _b64(b"\0"), "count_only": True}
         return int(self.read("kv/range", {**everything, "revision": revision}).get("count", 0))
 
     def key(self, name: bytes, revision: int) -> KeyRecord | None:
-        """One key at that revision; None if it does not exist."""
+        """Return one key at that revision, or None if it does not exist."""
         kvs = self.read("kv/range", {"key": _b64(name), "revision": revision}).get("kvs") or []
         if not kvs:
             return None
@@ -208,7 +216,7 @@ class ScratchEtcd:
         return KeyRecord(created, modified, version, lease, base64.b64decode(kvs[0].get("value", "")))
 
     def close(self) -> None:
-        """Kill etcd and delete its folder. May be called twice."""
+        """Kill etcd and delete its directory. It is safe to call this twice."""
         process, self._etcd = self._etcd, None
         if process is not None:
             processes.signal_group(process.pid, signal.SIGKILL)
@@ -221,17 +229,17 @@ class ScratchEtcd:
 
     @property
     def _tool(self) -> tuple[str, ...]:
-        """The program that restores: etcdutl from 3.5 on."""
+        """The program that handles snapshots: etcdutl since 3.5, and etcdctl before."""
         return (str(self._binaries.etcdutl or self._binaries.etcdctl),)
 
     def _run(self, name: str, words: Sequence[str]) -> bytes:
-        """Run a program to its end; returns its standard output."""
+        """Run a program to completion and return its standard output."""
         process = self._begin(name, words)
         began = time.monotonic()
         try:
             while process.poll() is None:
                 if time.monotonic() - began > RESTORE:
-                    raise Died(f"{words[0]} did not end in {age(RESTORE)}.", ours=True)
+                    raise Died(f"{words[0]} did not finish within {age(RESTORE)}.", ours=True)
                 self._pause()
         finally:
             if process.poll() is None:
@@ -247,14 +255,14 @@ class ScratchEtcd:
         assert self._reaper is not None
         environment = {k: v for k, v in os.environ.items() if not k.startswith(_OURS)}
         environment["ETCDCTL_API"] = "3"
-        # The reaper finds the process by this mark, even if we end before reporting its PID.
+        # The reaper finds the process by this marker, even if etcdtui exits before reporting its PID.
         environment[processes.MARK] = self.folder.name
         with (
             faults(f"{words[0]} cannot be run"),
             (self.folder / f"{name}.out").open("wb") as out,
             (self.folder / f"{name}.log").open("wb") as log,
         ):
-            # A session of its own: Ctrl-C on the terminal is for etcdtui alone.
+            # It gets its own session, so that Ctrl-C on the terminal reaches only etcdtui.
             process = subprocess.Popen(
                 words,
                 env=environment,
@@ -276,24 +284,24 @@ class ScratchEtcd:
 
     def _dead(self, name: str, status: int, what: str) -> Died:
         said = self._last(name)
-        how = f"was ended by {signal.Signals(-status).name}" if status < 0 else f"ended with {status}"
+        how = f"was killed by {signal.Signals(-status).name}" if status < 0 else f"exited with code {status}"
         full = _NO_ROOM in said.lower()
         ours = status == -signal.SIGKILL or any(words in said.lower() for words in _OF_THIS_MACHINE)
-        hint = "Make room for it, or name another folder in TMPDIR." if full else ""
+        hint = "Free up space for it, or set TMPDIR to another directory." if full else ""
         return Died(f"{what[:1].upper()}{what[1:]} {how}: {said}.", hint, ours=ours)
 
     def _last(self, name: str) -> str:
-        """The relevant last line of a program's output."""
+        """Return the line of a program's output that best explains its failure."""
         lines: list[str] = []
         for suffix in ("log", "out"):
             with contextlib.suppress(OSError), (self.folder / f"{name}.{suffix}").open("rb") as file:
                 file.seek(max(0, os.fstat(file.fileno()).st_size - 16_000))
                 lines += file.read().decode("utf-8", "replace").splitlines()
-        return clean(_said(lines), 400).rstrip(". ") or "it said nothing"
+        return clean(_said(lines), 400).rstrip(". ") or "no output"
 
     def _pause(self) -> None:
         if self._cancelled():
-            raise Cancelled("The rehearsal was stopped; nothing is left of it.")
+            raise Cancelled("The rehearsal was stopped and its temporary files were removed.")
         time.sleep(_TICK)
 
 
@@ -311,13 +319,14 @@ class _Connection(http.client.HTTPConnection):
 
 
 def _said(lines: Sequence[str]) -> str:
-    """The line with the cause: the last error in etcd's log, else the last line."""
+    """Return the last error in etcd's log, or otherwise the last line."""
     told = list(_sentences(lines))
     grave = [words for level, words in told if level in ("panic", "fatal", "error")]
     return (grave or [words for _, words in told] or [""])[-1]
 
 
 def _sentences(lines: Sequence[str]) -> Iterator[tuple[str, str]]:
+    """Yield the level and message of each log line, skipping stack traces."""
     for line in lines:
         if not line.strip() or line.startswith(("goroutine ", "\t")):
             continue

@@ -1,4 +1,4 @@
-"""Upload of a file to a host: resumable, verified there, never overwriting another file."""
+"""Upload a file to a host. The upload is resumable, is verified there, and never overwrites a file."""
 
 from __future__ import annotations
 
@@ -19,16 +19,17 @@ from etcdtui.text import clean
 
 BLOCK: Final = 256 * 1024
 PAUSES: Final = (0.5, 1.0, 2.0, 4.0, 8.0)
-"""Seconds before each further attempt; the series restarts whenever the host has got more."""
+"""Seconds before each retry. The sequence restarts whenever the host has received more bytes."""
 _ASK = 30.0  # seconds for a short command
 _STALL = 30.0  # seconds without progress after which the upload fails
-_ENDING = 2.0  # seconds in which a command that takes no more tells its exit code
+_ENDING = 2.0  # seconds to wait for the exit code of a command that stopped reading
 
 _LOOK = script("backup/arrived")
 # Arguments: FILE BYTES. Appends that many bytes of standard input to the partial file.
 _TAKE = 'exec head -c "$2" >>"$1.part"'
 _DROP = 'rm -f -- "$1.part"'
-# Flushes this file alone: flushing every disk would slow etcd down. An old sync knows no files.
+# Flushes only this file, because flushing every disk would slow etcd down. An old sync takes no file
+# argument.
 _NAME = '{ sync -- "$1.part" 2>/dev/null || sync; }; mv -n -- "$1.part" "$1" && [ ! -e "$1.part" ]'
 
 
@@ -42,11 +43,12 @@ def deliver(
     progress: Progress | None = None,
     cancelled: Cancel | None = None,
 ) -> None:
-    """Upload ``source`` to ``target`` (absolute, mode 0600) on the host; its folder is created (0700).
+    """Upload ``source`` to the absolute path ``target`` (mode 0600), creating its directory (0700).
 
-    Raises NotAllowed (a different file exists), UnexpectedOutput (wrong digest after the upload),
-    CommandFailed, LocalFault, Cancelled, Unreachable and its subclasses. The ``<target>.part`` file stays,
-    unless its content is wrong or the host cannot write it: a full disk would stop etcd there.
+    Raises NotAllowed if a different file exists, UnexpectedOutput if the digest is wrong after the upload,
+    CommandFailed, LocalFault, Cancelled, and Unreachable with its subclasses. After a failure,
+    ``<target>.part`` is kept unless its content is wrong or the host cannot write it, since a full disk would
+    stop etcd there.
     """
     way = _Way(runner, source, target, sha256, tuple(sudo), cancelled)
     meter = Meter(source.name, way.size, progress)
@@ -56,10 +58,11 @@ def deliver(
             return
         except Unreachable as exc:
             way.failures += 1
-            # Whether bytes that were just sent have arrived is known after the next look.
-            if way.failures > len(PAUSES) + (way.gone > way.arrived):
+            # Bytes that were just sent may have arrived. Allow one more attempt, which finds out.
+            extra_attempts = 1 if way.gone > way.arrived else 0
+            if way.failures > len(PAUSES) + extra_attempts:
                 if way.gone:
-                    exc.hint = f"{exc.hint} What has arrived is kept there for the next attempt.".strip()
+                    exc.hint = f"{exc.hint} The partial upload is kept there for the next attempt.".strip()
                 raise
             pause = PAUSES[min(way.failures, len(PAUSES)) - 1]
             meter.at(way.gone, f"{clean(exc.message, 160)} Trying again in {pause:g} s.")
@@ -83,25 +86,25 @@ class _Way:
         self._sha256, self._sudo, self._cancelled = sha256, sudo, cancelled
         with faults(f"{source} cannot be read"):
             self.size = source.stat().st_size
-        self.gone = 0  # bytes sent, including those of earlier attempts
-        self.arrived = 0  # bytes on the host at the last look
-        self.failures = 0  # attempts that broke off since more had arrived
+        self.gone = 0  # including those of earlier attempts
+        self.arrived = 0  # found on the host at the last check
+        self.failures = 0  # failed attempts since the last progress
 
     def stopped(self) -> Cancelled:
         return Cancelled(
-            f"Bringing {self._source.name} to {self._runner.host} was stopped.",
-            f"{self.gone} bytes are kept in {self._target}.part there; the next attempt continues there.",
+            f"The upload of {self._source.name} to {self._runner.host} was stopped.",
+            f"{self.gone} bytes are kept in {self._target}.part, and the next attempt resumes from there.",
         )
 
     def go(self, meter: Meter) -> None:
-        """One attempt, continuing after the bytes that are already there."""
+        """Make one attempt, resuming after the bytes that are already on the host."""
         host = self._runner.host
         there = self._run(_LOOK).strip()
         if there == "whole":
             if host_digest(self._runner, self._sudo, self._target) != self._sha256:
                 raise NotAllowed(
-                    f"{self._target} on {host} is there already and is another file; it is not overwritten.",
-                    "Look at it, and move it away if it is not wanted.",
+                    f"A different file already exists at {self._target} on {host}; it was not overwritten.",
+                    "Check that file, and move it away if it is not needed.",
                     code=Refusal.FILE_EXISTS,
                 )
             return
@@ -115,7 +118,7 @@ class _Way:
             self.failures = 0
         self.gone = self.arrived = arrived
         complaint = self._send(meter)
-        meter.at(self.gone, "comparing its SHA-256 there")
+        meter.at(self.gone, "verifying its SHA-256 on the host")
         if host_digest(self._runner, self._sudo, f"{self._target}.part") != self._sha256:
             self._run(_DROP)
             if resumed:  # the resumed part was not the beginning of this file
@@ -124,14 +127,14 @@ class _Way:
             if complaint:
                 raise self._unwritable(complaint)
             raise UnexpectedOutput(
-                f"{self._source.name} did not arrive on {host} as it is: its SHA-256 is another there. What "
-                "came was thrown away.",
-                "Try again; if this repeats, check the memory and the disk of both machines.",
+                f"{self._source.name} was corrupted on its way to {host}: its SHA-256 does not match. The "
+                "uploaded copy was deleted.",
+                "Try again. If this happens again, check the memory and the disk of both machines.",
             )
         self._run(_NAME)
 
     def _send(self, meter: Meter) -> str:
-        """Send the missing bytes; returns what the command there complained about."""
+        """Send the missing bytes, and return the last error line of the receiving command."""
         left = self.size - self.gone
         if not left:
             return ""
@@ -145,7 +148,8 @@ class _Way:
                 with suppress(Unreachable):
                     stream.receive(_ENDING)
                 if not stream.status():
-                    raise  # the connection broke; else the command itself ended, as on a full disk
+                    # The connection broke. Otherwise the command itself exited, for example on a full disk.
+                    raise
             complaint = last_words(stream.stderr().decode("utf-8", "replace"))
             if stream.status() not in (0, None):
                 self._run(_DROP)
@@ -167,7 +171,7 @@ class _Way:
     def _unwritable(self, reason: str, status: int = -1) -> CommandFailed:
         return CommandFailed(
             f"{self._target} on {self._runner.host} cannot be written: {reason or 'no reason was given'}.",
-            "Look at the disk and the rights there.",
+            "Check the disk and the permissions there.",
             status=status,
         )
 

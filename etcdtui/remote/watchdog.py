@@ -9,23 +9,28 @@ import time
 from collections.abc import Callable
 
 LATE = 0.5
-"""Seconds behind its time after which this process must have been stopped, by Ctrl-Z or with its machine."""
+"""A timer that is overdue by this much means that the process was suspended, by Ctrl-Z or with its machine.
+"""
 GRACE = 1.0
-"""Seconds that other threads then have to find their answers, and to cancel."""
+"""How long other threads then have to read their responses and cancel their timers."""
 
 
 class Watchdog:
-    """The thread starts with the first ``start``. Each due callback gets its own, because it may block."""
+    """Runs timers on one thread, which starts with the first timer.
+
+    Each callback that is due runs on its own thread, because it may block.
+    """
 
     def __init__(self) -> None:
         self._changed = threading.Condition()
-        self._due: list[tuple[float, int]] = []  # a heap of (due time, number), including cancelled ones
+        # A heap of (deadline, timer ID), including cancelled timers.
+        self._due: list[tuple[float, int]] = []
         self._calls: dict[int, Callable[[], object]] = {}
         self._numbers = itertools.count()
         self._awake = False
 
     def start(self, seconds: float, call: Callable[[], object]) -> int:
-        """Run ``call`` after that many seconds; returns the number to cancel it with."""
+        """Run ``callback`` after ``seconds``, and return the ID with which to cancel it."""
         due = time.monotonic() + max(0.0, seconds)
         with self._changed:
             if not self._awake:
@@ -33,7 +38,7 @@ class Watchdog:
                 self._awake = True
             number = next(self._numbers)
             self._calls[number] = call
-            # Most are cancelled long before they are due: the thread wakes only for the earliest.
+            # Most timers are cancelled long before they are due, so wake the thread only for the earliest.
             earliest = not self._due or due < self._due[0][0]
             heapq.heappush(self._due, (due, number))
             if earliest:
@@ -54,5 +59,5 @@ class Watchdog:
                 while self._due and (self._due[0][0] <= now or self._due[0][1] not in self._calls):
                     call = self._calls.pop(heapq.heappop(self._due)[1], None)
                     if call is not None:
-                        threading.Thread(target=call, name="watchdog bites", daemon=True).start()
+                        threading.Thread(target=call, name="watchdog callback", daemon=True).start()
                 self._changed.wait(self._due[0][0] - now if self._due else None)

@@ -1,4 +1,4 @@
-"""Unpacks the backups in a tar archive into a private folder, within limits."""
+"""Unpack the backups in a tar archive into a private directory, within limits."""
 
 from __future__ import annotations
 
@@ -20,15 +20,16 @@ from etcdtui.local_files import BLOCK, Landing, faults, room_for
 from etcdtui.refusals import Refusal
 from etcdtui.text import clean, grouped, size
 
-LARGEST: Final = 32 << 30  # bytes of all entries; etcd's largest recommended database has 8 GiB
-DEEPEST: Final = 12  # parts of a path
+LARGEST: Final = 32 << 30  # etcd's largest recommended database is 8 GiB
+DEEPEST: Final = 12
 
 
 @contextmanager
 def unpack(archive: Path, wanted: Callable[[str], bool]) -> Iterator[Path]:
-    """A folder with the files whose names are ``wanted``, mode 0600. It is removed however etcdtui ends.
+    """Yield a temporary directory with the files (mode 0600) whose names pass ``is_wanted``.
 
-    Raises Damaged, NotAllowed (unsafe, or over a limit), LocalFault.
+    The directory is removed no matter how etcdtui exits. Raises Damaged, LocalFault, or NotAllowed if the
+    archive is unsafe or exceeds a limit.
     """
     reaper = Reaper()
     try:
@@ -45,8 +46,8 @@ def unpack(archive: Path, wanted: Callable[[str], bool]) -> Iterator[Path]:
 
 def _extract(archive: Path, stream: Bounded, folder: Path, wanted: Callable[[str], bool]) -> None:
     def refuse(why: str, code: Refusal) -> NotAllowed:
-        hint = "Look at it with tar -tvf, unpack the backup yourself, and name its folder."
-        return NotAllowed(f"{archive} is not unpacked: {why}.", hint, code=code)
+        hint = "Inspect it with tar -tvf, unpack the backup yourself, and specify its directory."
+        return NotAllowed(f"{archive} was not unpacked: {why}.", hint, code=code)
 
     total = 0
     try:
@@ -56,27 +57,29 @@ def _extract(archive: Path, stream: Bounded, folder: Path, wanted: Callable[[str
                 limits = f"{grouped(MOST)} entries, {size(LARGEST)} or {DEEPEST} levels"
                 raise refuse(f"it has more than {limits}", Refusal.OVER_LIMIT)
             if escapes(member.name):
-                raise refuse(f"{clean(member.name, 120)} leads out of its folder", Refusal.UNSAFE_ARCHIVE)
+                why = f"{clean(member.name, 120)} points outside the target directory"
+                raise refuse(why, Refusal.UNSAFE_ARCHIVE)
             stream.limit += tar.offset - member.offset_data  # the rest of the limit is for headers
             if wanted(posixpath.basename(name)) and not member.isdir():
                 if not member.isreg() or os.path.lexists(folder / name):
-                    why = f"{clean(name, 120)} is no plain file, or is in it twice"
+                    why = f"{clean(name, 120)} is not a regular file, or appears twice"
                     raise refuse(why, Refusal.UNSAFE_ARCHIVE)
                 _write(tar, member, folder / name)
     except BROKEN as exc:
         why = clean(str(exc), 120).rstrip(".")
-        raise Damaged(f"The archive {archive.name} is NOT good: {why}.", "Take another backup.") from exc
+        raise Damaged(f"The archive {archive.name} is damaged: {why}.", "Take another backup.") from exc
 
 
 def _write(tar: tarfile.TarFile, member: tarfile.TarInfo, target: Path) -> None:
     with faults(f"{target} cannot be written"):
         target.parent.mkdir(parents=True, exist_ok=True)
-    room_for(target.parent, member.size, "Make room there, or name another folder in TMPDIR.")
+    room_for(target.parent, member.size, "Free up space there, or set TMPDIR to another directory.")
     content = tar.extractfile(member)
     assert content is not None
     with Landing(target) as landing:
         while block := content.read(BLOCK):
             landing.write(block)
         landing.settle()
-    with suppress(OSError, OverflowError, ValueError):  # the time tells in which zone the stamp is
+    # The mtime reveals the time zone of the backup's stamp.
+    with suppress(OSError, OverflowError, ValueError):
         os.utime(target, (member.mtime, member.mtime))

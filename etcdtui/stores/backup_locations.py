@@ -1,4 +1,4 @@
-"""Configured backup locations of a cluster apart from its hosts, with their retention rules."""
+"""The configured backup locations of a cluster other than its hosts, with their retention rules."""
 
 from __future__ import annotations
 
@@ -18,14 +18,15 @@ from etcdtui.text import listed
 Sealing = Callable[
     [Sequence[Item], Path, Progress | None, Cancel | None], AbstractContextManager[Sequence[Item]]
 ]
-"""Encrypts items for a store, using a folder for temporary files, which are removed after use."""
+"""Encrypts items for a store. Its temporary files go to the given directory and are removed after use."""
 
 
 @dataclass(frozen=True, slots=True)
 class ConfiguredStore:
-    """A store in the configuration, opened on use. ``seal`` encrypts uploads; None: they stay unencrypted.
+    """A store in the configuration, which is opened when needed.
 
-    ``identity``: file with the secret key that decrypts downloads.
+    ``encrypt`` encrypts uploads, and is None if they stay unencrypted. ``identity`` is the file with the
+    secret key that decrypts downloads.
     """
 
     name: str
@@ -37,8 +38,12 @@ class ConfiguredStore:
 
 @dataclass(frozen=True, slots=True)
 class BackupLocations:
-    """``folder``: on this machine. ``max_age``: seconds after which the last backup counts as too old.
-    ``former_folders``: on this machine, with backups from under a former name, also of other clusters."""
+    """Where the backups of a cluster are kept.
+
+    ``directory`` is on this machine. ``max_age`` is the age in seconds at which the last backup counts as too
+    old. ``former_directories`` are also on this machine, and hold backups made under an earlier name,
+    possibly of other clusters too.
+    """
 
     cluster: str
     folder: Path
@@ -49,12 +54,12 @@ class BackupLocations:
     former_folders: tuple[Path, ...] = ()
 
     def locate(self, name: str) -> Path:
-        """The local folder of the backup ``name``: where it is, or else where a new one belongs."""
+        """Return the local directory of the backup ``name``, or the one that a new backup would use."""
         candidates = (folder / name for folder in (self.folder, *self.former_folders))
         return next(filter(os.path.isdir, candidates), self.folder / name)
 
     def is_former(self, backup_directory: str) -> bool:
-        """Whether the local directory of a backup lies in one of the former folders."""
+        """Return whether a backup's local directory is inside one of the former directories."""
         return Path(backup_directory).parent in self.former_folders
 
     @property
@@ -63,13 +68,13 @@ class BackupLocations:
         return (self.rule, self.rule_on_hosts, *(store.rule for store in self.stores))
 
     def store(self, name: str) -> ConfiguredStore:
-        """The store with this name. Raises NotAllowed if none is configured."""
+        """Return the store with this name. Raises NotAllowed if it is not configured."""
         for store in self.stores:
             if store.name == name:
                 return store
         known = listed([store.name for store in self.stores]) or "none"
         raise NotAllowed(
             f"{self.cluster} has no store called {name}; configured: {known}.",
-            "Name it in clusters.toml, or leave it out.",
+            "Add it to clusters.toml, or leave it out.",
             code=Refusal.BAD_REQUEST,
         )

@@ -1,4 +1,4 @@
-"""Interface of all stores, and verified uploads."""
+"""The interface of all stores, and verified uploads to them."""
 
 from __future__ import annotations
 
@@ -23,11 +23,11 @@ _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*(?:/[A-Za-z0-9_][A-Za-z0-9._-]*)
 
 
 MOST = 100_000
-"""Maximum number of files listed in a store: those of 30 000 backups."""
+"""The most files to list in a store, which is enough for 30,000 backups."""
 
 
 class StoreFault(EtcdTuiError):
-    """A failed store operation. ``again``: whether a repeated upload may succeed."""
+    """A failed store operation. ``retryable`` says whether repeating the upload may succeed."""
 
     def __init__(self, message: str, hint: str = "", *, again: bool = True) -> None:
         super().__init__(message, hint)
@@ -44,7 +44,7 @@ class WrongDigest(StoreFault):
 
 @dataclass(frozen=True, slots=True)
 class Stored:
-    """An object in a store. ``size`` in bytes.
+    """An object in a store, with its ``size`` in bytes.
 
     ``modified`` (epoch seconds) and ``digest`` (SHA-256 in hex) are None if the store does not report them.
     """
@@ -57,7 +57,7 @@ class Stored:
 
 @dataclass(frozen=True, slots=True)
 class Item:
-    """A local file to upload as ``name``. ``sha256``: its verified digest in hex."""
+    """A local file to upload as ``name``, with its verified ``sha256`` in hex."""
 
     path: Path
     name: str
@@ -66,7 +66,7 @@ class Item:
 
 @dataclass(frozen=True, slots=True)
 class Uploaded:
-    """An uploaded file. ``how``: how its content was verified, in a few words."""
+    """An uploaded file. ``verified_by`` says in a few words how its content was verified."""
 
     name: str
     size: int
@@ -75,15 +75,16 @@ class Uploaded:
 
 
 class Store(Protocol):
-    """A store outside the cluster. Object names are relative, with ``/`` between parts (``check_name``).
+    """A store outside the cluster. It is not thread-safe.
 
-    Every method raises StoreFault, AuthFailed, Forbidden, NotFound, TlsFailed, Unreachable and their
-    subclasses; those with ``cancelled`` also Cancelled. Not thread-safe.
+    Object names are relative paths separated by ``/`` (see ``check_object_name``). Every method can raise
+    StoreFault, AuthFailed, Forbidden, NotFound, TlsFailed, Unreachable and their subclasses. Methods that
+    take ``cancelled`` also raise Cancelled.
     """
 
     @property
     def name(self) -> str:
-        """Name in the configuration."""
+        """The store's name in the configuration."""
 
     def put(
         self,
@@ -93,22 +94,22 @@ class Store(Protocol):
         progress: Progress | None = None,
         cancelled: Cancel | None = None,
     ) -> None:
-        """Upload ``file`` completely or not at all. Never overwrites another object (NotAllowed)."""
+        """Upload ``file`` completely or not at all. Raises NotAllowed rather than overwrite an object."""
 
     def list(self, under: str = "") -> Sequence[Stored]:
-        """All objects below the configured prefix, or only those in the folder ``under``."""
+        """List all objects below the configured prefix, or only those in the directory ``under``."""
 
     def stat(self, name: str) -> Stored | None:
-        """One object; None if it does not exist."""
+        """Return the metadata of one object, or None if it does not exist."""
 
     def read_back(self, name: str) -> AbstractContextManager[Iterator[bytes]]:
-        """Content of an object in blocks. Raises NotFound."""
+        """Open an object for reading in blocks. Raises NotFound."""
 
     def read_on(self, name: str, begin: int) -> AbstractContextManager[tuple[int, Iterator[bytes]]]:
-        """Content of an object in blocks, with the offset at which it starts.
+        """Open an object for reading at ``start``, and yield the actual offset and the blocks.
 
-        ``begin`` is the requested offset, less than the object's size; stores without range
-        requests start at 0. Raises NotFound.
+        ``start`` must be less than the object's size. Stores without range requests start at 0. Raises
+        NotFound.
         """
 
     def delete(self, name: str) -> None:
@@ -116,23 +117,25 @@ class Store(Protocol):
 
 
 FilePath = NewType("FilePath", str)
-"""Type of a setting: a file; ``~`` is expanded."""
-Folder = NewType("Folder", Path)
-"""Type of a setting: an absolute path, after ``~`` is expanded."""
+"""The type of a setting that names a file. ``~`` is expanded."""
+Folder = NewType("DirectoryPath", Path)
+"""The type of a setting that must be an absolute path after ``~`` is expanded."""
 MountPoint = NewType("MountPoint", Path)
-"""Type of a setting: a required mount point; ``true`` means the folder in ``path``."""
+"""The type of a setting that names a required mount point. ``true`` means the directory in ``path``."""
 
 
 class StoreSettings(Protocol):
-    """Settings of one kind of store: a frozen dataclass, declared beside the store.
+    """The settings of one kind of store, as a frozen dataclass declared next to that store.
 
-    Its fields are the keys in clusters.toml, of type ``str``, ``bool`` or one of the three above. A field
-    without a default is required.
+    Its fields are the keys in clusters.toml. Each is a ``str``, a ``bool`` or one of the three types above. A
+    field without a default is required.
     """
 
     def open(self, name: str, environ: Mapping[str, str], /) -> Store:
-        """Create the store without connecting. Raises ConfigError for a wrong setting, an unset variable or a
-        missing library."""
+        """Create the store without connecting to it.
+
+        Raises ConfigError for an invalid setting, an unset variable or a missing library.
+        """
 
 
 def upload(
@@ -141,20 +144,20 @@ def upload(
     progress: Progress | None = None,
     cancelled: Cancel | None = None,
 ) -> tuple[Uploaded, ...]:
-    """Upload ``items`` in order; the last one (the manifest) marks the backup as complete.
+    """Upload ``items`` in order. The last one, the manifest, marks the backup as complete.
 
-    Existing objects are compared instead of uploaded. After an upload the digest in the store is compared; if
-    the store reports none, the object is read back. An uploaded object that turns out wrong is deleted.
-    Raises NotAllowed if another object has the name, WrongDigest, and the store's errors.
+    An object that already exists is compared instead of uploaded. After an upload, the store's digest is
+    compared, or the object is read back if the store reports none. An uploaded object that does not match is
+    deleted. Raises NotAllowed if a different object has the name, DigestMismatch, and the store's errors.
     """
     done: list[Uploaded] = []
     for item in items:
         check_name(item.name)
         if sha256_of(item.path, cancelled) != item.sha256:
             raise NotAllowed(
-                f"{item.path} is not what was verified: its SHA-256 is another. "
-                f"It is not sent to {store.name}.",
-                "Bring the backup off the cluster again.",
+                f"{item.path} has changed since it was verified: its SHA-256 does not match. "
+                f"It was not uploaded to {store.name}.",
+                "Fetch the backup from the cluster again.",
                 code=Refusal.FILE_CHANGED,
             )
         before = store.stat(item.name)
@@ -180,13 +183,14 @@ def _compared(
     progress: Progress | None,
     cancelled: Cancel | None,
 ) -> str:
+    """Check that the stored object matches ``item``, and return how that was verified."""
     if stored is None:
         raise StoreFault(
-            f"{store.name} took {item.name} and has no such object now.",
-            "Look into the store's own log; the local copy stays.",
+            f"{store.name} accepted {item.name}, but the object is not there.",
+            "Check the store's own log. The local copy is kept.",
         )
     if stored.size != size:
-        raise WrongDigest(f"{item.name} has {stored.size} bytes in {store.name}, and {size} here.")
+        raise WrongDigest(f"{item.name} has {stored.size} bytes in {store.name}, but {size} here.")
     how, there = "the store's SHA-256", stored.digest
     if there is None:
         how, there = "read back", digest_of(store, item.name, size, progress, cancelled)
@@ -205,9 +209,9 @@ def already_in(
     progress: Progress | None = None,
     cancelled: Cancel | None = None,
 ) -> Uploaded | None:
-    """The object ``name`` if its size and SHA-256 match one of ``known``; else None.
+    """Return the object ``name`` if its size and SHA-256 match one of ``known_files``, or else None.
 
-    It is read back if the store reports no digest. Raises like ``Store.read_back``, and Cancelled.
+    The object is read back if the store reports no digest. Raises Cancelled and the store's errors.
     """
     there = store.stat(name)
     if there is None or there.size not in {file.size for file in known}:
@@ -223,7 +227,7 @@ def already_in(
 def digest_of(
     store: Store, name: str, size: int, progress: Progress | None = None, cancelled: Cancel | None = None
 ) -> str:
-    """SHA-256 of an object by reading it completely. Raises like ``Store.read_back``, and Cancelled."""
+    """Read a whole object and return its SHA-256. Raises Cancelled and the store's errors."""
     digest, meter, done = hashlib.sha256(), Meter(f"{name} read back", size, progress), 0
     with store.read_back(name) as blocks:
         for block in blocks:
@@ -238,8 +242,10 @@ def digest_of(
 def blocks_of(
     file: Path, meter: Meter, stop: Cancelled, cancelled: Cancel | None
 ) -> Generator[bytes, None, None]:
-    """Content of a local file in blocks, with progress. Raises ``stop``
-    if cancelled. The caller closes it."""
+    """Yield the blocks of a local file and report progress. The caller must close the generator.
+
+    Raises ``cancel_error`` if the upload is cancelled.
+    """
     with file.open("rb", buffering=0) as source:
         done = 0
         meter.at(0)
@@ -252,11 +258,11 @@ def blocks_of(
 
 
 def check_count(store: str, seen: int) -> None:
-    """Raises StoreFault if a location has too many files to be used for backups."""
+    """Raise StoreFault if a location has too many files to be used for backups."""
     if seen > MOST:
         raise StoreFault(
             f"The backups in {store} cannot be listed: it holds more than {MOST} files.",
-            "Give the backups a repository, a bucket or a folder of their own.",
+            "Give the backups their own repository, bucket or directory.",
             again=False,
         )
 
@@ -265,44 +271,45 @@ def check_name(name: str) -> str:
     """Return ``name`` if every store accepts it as an object name. Raises ConfigError."""
     if len(name) > 900 or not _NAME.fullmatch(name):
         raise ConfigError(
-            f"{clean(name)!r} cannot be the name of an object.",
-            "Only letters, digits, '.', '_' and '-', with '/' between parts that begin with none of '.-'.",
+            f"{clean(name)!r} is not a valid object name.",
+            "Use only letters, digits, '.', '_' and '-', with '/' between parts. "
+            "A part must not start with '.' or '-'.",
         )
     return name
 
 
 def stopped(name: str, store: str) -> Cancelled:
     return Cancelled(
-        f"Bringing {name} to {store} was stopped.", "The local copy stays; it can be sent again."
+        f"The upload of {name} to {store} was stopped.", "The local copy is kept and can be uploaded again."
     )
 
 
 def taken(store: str, name: str) -> NotAllowed:
     return NotAllowed(
-        f"{store} has another object called {name}; it is not overwritten.",
-        "Look at it there, and move it away if it is not wanted.",
+        f"{store} already has a different object called {name}; it was not overwritten.",
+        "Check that object, and move it away if it is not needed.",
         code=Refusal.FILE_EXISTS,
     )
 
 
 def secret(environ: Mapping[str, str], variable: str | None, where: str) -> str | None:
-    """Value of an environment variable named in the configuration. Raises ConfigError if it is not set."""
+    """Return an environment variable named in the configuration. Raises ConfigError if it is not set."""
     if not variable:
         return None
     value = environ.get(variable)
     if not value:
         raise ConfigError(
             f"The environment variable {variable}, which {where} logs in with, is not set.",
-            "Set it where etcdtui is started; it is never written to a file.",
+            "Set it in the environment that starts etcdtui. It is never written to a file.",
         )
     return value
 
 
 def _taken_away(store: Store, name: str) -> str:
-    """Delete a wrong object after its upload; returns the result and advice in a sentence."""
-    stays = f"the local copy stays. If this repeats, do not rely on {store.name}."
+    """Delete an object that did not match after its upload, and return a hint that says how that went."""
+    stays = f"The local copy is kept. If this happens again, do not rely on {store.name}."
     try:
         store.delete(name)
     except EtcdTuiError as exc:
-        return f"A wrong object {name} is still there ({exc.message.rstrip('.')}): take it away; {stays}"
-    return f"It was taken away there again; {stays}"
+        return f"The corrupt object {name} is still there ({exc.message.rstrip('.')}). Delete it. {stays}"
+    return f"It was deleted from the store. {stays}"

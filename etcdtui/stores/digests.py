@@ -1,4 +1,4 @@
-"""SHA-256 of a file during its transfer, compared with the digest at the end of a snapshot."""
+"""Compute the SHA-256 of a file during its transfer, and check the digest at the end of a snapshot."""
 
 from __future__ import annotations
 
@@ -6,13 +6,14 @@ import hashlib
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Final
 
-SEAL: Final = 32  # bytes at the end of a snapshot: the SHA-256 of everything before
+SEAL: Final = 32  # a snapshot ends with the SHA-256 of everything before
 
 
 class RunningDigest:
-    """SHA-256 of a file of ``size`` bytes during its transfer; ``digest`` covers the first ``at`` bytes.
+    """The SHA-256 of a file of ``size`` bytes, computed while it is transferred.
 
-    Computed in a thread of its own, one block behind, while the next block is received and written.
+    ``digest`` already covers the first ``offset`` bytes. Hashing runs in its own thread, one block behind,
+    while the next block is received and written.
     """
 
     def __init__(self, digest: hashlib._Hash, at: int, size: int) -> None:
@@ -52,6 +53,6 @@ class RunningDigest:
 
     @property
     def sealed(self) -> bool:
-        """Whether the file ends with the digest of everything before; False if that part was not hashed."""
+        """Whether the file ends with the digest of everything before. False if that part was not hashed."""
         self._catch_up()
         return len(self._body) == SEAL and self._body == self._seal

@@ -1,4 +1,4 @@
-"""A store in a folder, on another disk or a mounted share."""
+"""A store in a directory on another disk or a mounted share."""
 
 from __future__ import annotations
 
@@ -42,20 +42,20 @@ from etcdtui.text import clean
 
 @dataclass(frozen=True, slots=True)
 class DirectorySettings:
-    """A folder, on another disk or on a mounted share."""
+    """A directory on another disk or on a mounted share."""
 
     path: Folder  # it must exist
-    mounted: MountPoint | None = None  # the folder itself or above it
+    mounted: MountPoint | None = None  # the directory itself or one of its parents
 
     def open(self, name: str, environ: Mapping[str, str]) -> DirectoryStore:
         return DirectoryStore(name, self.path, mounted=self.mounted)
 
 
 class DirectoryStore:
-    """Objects are files of mode 0600 in ``folder``, which must exist: it is
-    missing if the share is not mounted.
+    """Stores objects as files with mode 0600 in ``directory``.
 
-    ``mounted``: required mount point at or above ``folder``, other than the root; None for no check.
+    The directory must already exist, because its absence may mean that the share is not mounted.
+    ``mount_point`` is a required mount point at or above it, other than the root, or None to skip that check.
     """
 
     def __init__(self, name: str, folder: Path, *, mounted: Path | None = None) -> None:
@@ -73,7 +73,7 @@ class DirectoryStore:
         progress: Progress | None = None,
         cancelled: Cancel | None = None,
     ) -> None:
-        """Implements ``Store.put``. An interrupted upload starts from the beginning."""
+        """Upload a file. An interrupted upload starts again from the beginning."""
         target = self._path(name)
         with self._faults(f"{name} cannot be written"), self._made(target.parent):
             size = file.stat().st_size
@@ -92,7 +92,7 @@ class DirectoryStore:
                             made.update(block)
                     if made.hexdigest() != digest:
                         raise WrongDigest(
-                            f"{file} was not read as it was verified: its SHA-256 is another.",
+                            f"{file} differs from what was verified: its SHA-256 does not match.",
                             "Check the disk of this machine.",
                         )
                     landing.sync()
@@ -105,8 +105,10 @@ class DirectoryStore:
                     raise
 
     def list(self, under: str = "") -> list[Stored]:
-        """Implements ``Store.list``. Files outside ``under`` may be unreadable. Names that are invalid in
-        stores, for example of copied folders, are skipped."""
+        """List the objects. Files outside ``under`` need not be readable.
+
+        Names that are not valid in a store, such as those of copied directories, are skipped.
+        """
         files: list[Stored] = []
         with self._faults("it cannot be listed"):
             self._there()
@@ -124,7 +126,7 @@ class DirectoryStore:
         return files
 
     def stat(self, name: str) -> Stored | None:
-        with self._faults(f"{name} cannot be looked at"):
+        with self._faults(f"{name} cannot be accessed"):
             self._there()
             try:
                 seen = self._path(name).lstat()
@@ -134,13 +136,13 @@ class DirectoryStore:
 
     @contextlib.contextmanager
     def read_back(self, name: str) -> Iterator[Iterator[bytes]]:
-        """Implements ``Store.read_back``, from the disk instead of the page cache."""
+        """Open an object, reading from the disk instead of the page cache."""
         with self.read_on(name, 0) as (_, blocks):
             yield blocks
 
     @contextlib.contextmanager
     def read_on(self, name: str, begin: int) -> Iterator[tuple[int, Iterator[bytes]]]:
-        """Implements ``Store.read_on``, from the disk as well."""
+        """Open an object at ``start``, reading from the disk instead of the page cache."""
         with self._faults(f"{name} cannot be read"):
             self._there()
             try:
@@ -170,28 +172,27 @@ class DirectoryStore:
     def _there(self) -> None:
         if not self._folder.is_dir():
             raise StoreFault(
-                f"{self._name} is not there: there is no folder {self._folder}.",
-                "Mount the share, or make the folder; the local copy stays.",
+                f"{self._name} is unavailable: there is no directory {self._folder}.",
+                "Mount the share, or create the directory. The local copy is kept.",
             )
         if self._mounted is None:
             return
         point = Path(os.path.realpath(self._mounted))
         if point == point.parent or not point.is_mount():
             raise StoreFault(
-                f"{self._name} is not there: nothing is mounted at {self._mounted}.",
-                "Mount the share; the local copy stays. When it is mounted further up, name that folder "
-                'in clusters.toml, like mounted = "/mnt/nas".',
+                f"{self._name} is unavailable: nothing is mounted at {self._mounted}.",
+                "Mount the share. If it is mounted further up, set that directory in clusters.toml, like "
+                'mounted = "/mnt/nas". The local copy is kept.',
             )
         if not Path(os.path.realpath(self._folder)).is_relative_to(point):
             raise StoreFault(
-                f"{self._name} is not there: {self._folder} is not on what is mounted at {self._mounted}.",
-                "Make path and mounted fit in clusters.toml; the local copy stays.",
+                f"{self._name} is unavailable: {self._folder} is not under the mount point {self._mounted}.",
+                "Correct path or mounted in clusters.toml. The local copy is kept.",
             )
 
     @contextlib.contextmanager
     def _made(self, folder: Path) -> Iterator[None]:
-        """Create ``folder`` for the block. Created folders are removed if
-        the block fails and they are empty."""
+        """Create ``directory`` and its parents. If the block fails, remove those that are still empty."""
         self._there()
         missing = [p for p in (folder, *folder.parents) if not p.exists()]
         made: list[Path] = []
@@ -217,12 +218,12 @@ class DirectoryStore:
             yield
         except LocalFault as exc:
             kind = StoreFull if exc.full else StoreFault
-            raise kind(f"{self._name}: {exc.message}", f"{exc.hint} The local copy stays.".strip()) from exc
+            raise kind(f"{self._name}: {exc.message}", f"{exc.hint} The local copy is kept.".strip()) from exc
         except OSError as exc:
             which = f" ({clean(os.fsdecode(exc.filename), 300)})" if exc.filename else ""
             raise StoreFault(
                 f"{self._name}: {what}: {exc.strerror or exc}{which}.",
-                "Check the share and the rights on it; the local copy stays.",
+                "Check the share and its permissions. The local copy is kept.",
             ) from exc
 
 

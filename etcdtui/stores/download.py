@@ -1,4 +1,4 @@
-"""A store as the source of a download."""
+"""Download an object from a store."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from etcdtui.stores.base import Store, StoreFault, WrongDigest
 from etcdtui.stores.pipeline import Blocks, Download
 
 PAUSES = (1.0, 3.0, 8.0)
-"""Seconds before each retry; the series restarts after any progress."""
+"""Seconds before each retry. The sequence restarts after any progress."""
 
 
 def fetch(
@@ -29,7 +29,8 @@ def fetch(
 ) -> File:
     """Download the object ``name`` (``size`` bytes) to ``target``, completely or not at all.
 
-    The content must match ``sha256`` in hex, if known. Raises WrongDigest, and as ``Download.run``.
+    The content must match the hex ``sha256`` if that is known. Raises DigestMismatch and the errors of
+    ``Download.run``.
     """
     download = Download(_Object(store, name, size, sha256, pauses), target, progress, cancelled)
     with ExitStack() as stack:
@@ -39,7 +40,7 @@ def fetch(
 
 
 class _Object:
-    """Implements ``pipeline.Source``."""
+    """Implements ``pipeline.DownloadSource`` for an object in a store."""
 
     step = 1
 
@@ -53,28 +54,29 @@ class _Object:
         found = self._store.stat(self.name)
         if found is None:
             raise NotFound(
-                f"{self.place} has no {self.name} any more.",
-                "Somebody removed it: take another place, or another backup.",
+                f"{self.place} no longer has {self.name}.",
+                "It was deleted. Choose another location, or another backup.",
             )
         if found.size != self.size:
-            raise self.reject(f"it has {found.size} bytes instead of the {self.size} of its manifest")
+            raise self.reject(f"it has {found.size} bytes instead of the {self.size} in its manifest")
         with self._store.read_on(self.name, begin) as (offset, blocks):
             for block in blocks:
                 yield offset, block
                 offset += len(block)
 
     def ask_digest(self) -> None:
-        """A store's own digest says nothing about what was put there."""
+        """Return None, because a store's own digest does not show that the right content was uploaded."""
 
     def choose_pause(self, error: EtcdTuiError, failures: int, silence: float) -> float:
         if isinstance(error, Unreachable | StoreFault) and not isinstance(error, WrongDigest):
             if failures < len(self._pauses) and (isinstance(error, Unreachable) or error.again):
                 return self._pauses[failures]
-            error.hint = f"Check {self.place} and the way to it."  # the store's own hint is about uploads
+            # The store's own hint is about uploads.
+            error.hint = f"Check {self.place} and the connection to it."
         raise error
 
     def reject(self, why: str) -> WrongDigest:
         return WrongDigest(
-            f"{self.name} of {self.place} is not what was verified: {why}.",
-            "Fetch it again; if this repeats, take it from another place, or another backup.",
+            f"{self.name} from {self.place} differs from what was verified: {why}.",
+            "Fetch it again. If this happens again, choose another location or another backup.",
         )

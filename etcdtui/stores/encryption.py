@@ -1,7 +1,7 @@
-"""Encryption with age, so that access to a store does not reveal the cluster's secrets.
+"""Encrypt backups with age, so that access to a store does not reveal the cluster's secrets.
 
 Files are encrypted to recipients (public keys). A restore needs an identity (secret key), which etcdtui does
-not need for backups and never stores. Encrypting a file twice gives two different results.
+not need for taking backups and never stores. Encrypting the same file twice gives two different results.
 """
 
 from __future__ import annotations
@@ -24,8 +24,8 @@ from etcdtui.stores.base import Item
 from etcdtui.text import clean
 
 _SECRET = "AGE-SECRET-KEY-"
-HEADER = 64 * 1024  # bytes at the start of an encrypted file that hold its recipients, even hundreds
-_LARGEST_LIST = 1024 * 1024  # maximum size of a file with recipients or identities in bytes
+HEADER = 64 * 1024  # enough for the header of a file with hundreds of recipients
+_LARGEST_LIST = 1024 * 1024  # for a file of recipients or identities
 
 
 class CannotDecrypt(EtcdTuiError):
@@ -38,26 +38,25 @@ class WrongIdentity(CannotDecrypt):
 
 @dataclass(frozen=True, slots=True)
 class Recipients:
-    """Recipients of encrypted files. ``mark``: identifies the same set of
-    recipients, ``keys``: age's own objects."""
+    """The recipients of encrypted files. ``fingerprint`` identifies the set of age's ``keys``."""
 
     mark: str
     keys: tuple[Any, ...] = field(repr=False)
 
 
 def recipients_of(store: str, listed: Sequence[str], file: str | None = None) -> Recipients:
-    """Recipients of ``store``: those listed in its configuration, and those in ``file``, one on each line.
+    """Load a store's recipients from its configuration and from ``file``, which has one per line.
 
-    Accepts ``age1…`` and SSH public keys (``ssh-ed25519 …``, ``ssh-rsa …``); in the file
-    ``#`` starts a comment. Raises ConfigError with the store and the entry, or without pyrage
-    with the command that installs it.
+    Both ``age1…`` keys and SSH public keys (``ssh-ed25519 …``, ``ssh-rsa …``) are accepted. In the file,
+    ``#`` starts a comment. Raises ConfigError that names the store and the invalid entry, or the install
+    command if pyrage is missing.
     """
     pyrage = _pyrage(f"{store} encrypts with age")
     entries = [(entry, f"{store}: age_recipients") for entry in listed]
     if file:
         entries += [(line, f"{store}: {file}, line {number}") for number, line in _lines(Path(file), store)]
     if not entries:
-        raise ConfigError(f"{store}: {file or 'age_recipients'} names no recipient.", "Name one: age1…")
+        raise ConfigError(f"{store}: {file or 'age_recipients'} lists no recipients.", "Add one: age1…")
     keys = tuple(_recipient(pyrage, entry.strip(), where) for entry, where in entries)
     mark = hashlib.sha256("\n".join(sorted(entry.strip() for entry, _ in entries)).encode()).hexdigest()
     return Recipients(mark[:12], keys)
@@ -72,12 +71,12 @@ def encrypt(
     *,
     sha256: str | None = None,
 ) -> File:
-    """Encrypt to ``target``, mode 0600, completely or not at all, with little memory.
+    """Encrypt ``source`` to ``target`` (mode 0600) as a stream, completely or not at all.
 
-    ``sha256``: known digest of ``source``. Raises NotAllowed if ``source`` differs from it or
-    ``target`` exists; LocalFault, Cancelled.
+    ``sha256`` is the known digest of ``source``. Raises NotAllowed if ``source`` does not match it or
+    ``target`` exists, and also LocalFault or Cancelled.
     """
-    pyrage = _pyrage("The backup is to be encrypted with age")
+    pyrage = _pyrage("The backup must be encrypted with age")
     _room(source, target)
 
     def run(reader: Any, writer: Any) -> None:
@@ -98,12 +97,14 @@ def decrypt(
     *,
     expected: tuple[int, str] | None = None,
 ) -> File:
-    """Decrypt ``source`` to ``target``, mode 0600, completely or not at all.
+    """Decrypt ``source`` to ``target`` (mode 0600), completely or not at all.
 
-    ``identity``: file with identities from age-keygen, or an SSH private key without a passphrase.
-    ``expected``: size and SHA-256 of the content; without them the caller compares the digest with the
-    manifest. Raises CannotDecrypt if the identity does not match or the content is damaged or wrong,
-    ConfigError for an unreadable identity, NotAllowed if ``target`` exists, LocalFault, Cancelled.
+    ``identity`` is a file of identities from age-keygen, or an SSH private key without a passphrase.
+    ``expected`` is the size and SHA-256 of the content. Without it, the caller compares the digest with the
+    manifest.
+
+    Raises CannotDecrypt if the identity does not match or the content is damaged or wrong, ConfigError for an
+    unreadable identity, NotAllowed if ``target`` exists, LocalFault or Cancelled.
     """
     pyrage = _pyrage(f"{source.name} is encrypted with age")
     identities = _identities(pyrage, identity)
@@ -116,37 +117,38 @@ def decrypt(
             if _is_for_others(exc):
                 raise WrongIdentity(
                     f"{source} is not encrypted to the identity in {identity}.",
-                    "Name the file of another identity: age_identity in clusters.toml, or --identity FILE.",
+                    "Use another identity file: set age_identity in clusters.toml, or pass --identity FILE.",
                 ) from exc
             raise CannotDecrypt(
-                f"{source} cannot be decrypted, it is damaged or cut: {clean(str(exc), 160)}.",
-                "Bring it from the store again, or take another backup.",
+                f"{source} cannot be decrypted because it is damaged or truncated: {clean(str(exc), 160)}.",
+                "Fetch it from the store again, or take another backup.",
             ) from exc
 
     def right(made: File) -> None:
         if expected not in (None, (made.size, made.sha256)):
             raise CannotDecrypt(
-                f"{source} holds another file than its manifest says: its SHA-256 is {made.sha256[:16]}….",
-                "Take it from another place, or another backup.",
+                f"{source} does not match its manifest: its SHA-256 is {made.sha256[:16]}….",
+                "Fetch it from another location, or choose another backup.",
             )
 
     return _through(run, source, target, f"Decrypting {source.name}", progress, cancelled, right=right)
 
 
 def identities_in(path: Path) -> int:
-    """Number of identities in the file, to check it before a long task. Raises ConfigError."""
+    """Count the identities in the file, to validate it before a long task. Raises ConfigError."""
     return len(_identities(_pyrage("The backup is encrypted with age"), path))
 
 
 def encrypt_sample(recipients: Recipients) -> bytes:
-    """An empty file, encrypted as backups are."""
+    """Return an empty file that is encrypted in the same way as backups."""
     return bytes(_pyrage("Backups are encrypted with age").encrypt(b"", list(recipients.keys)))
 
 
 def can_open(identity: Path, head: bytes) -> bool:
-    """Whether the file that begins with ``head`` (``HEADER`` bytes, or all) is encrypted to ``identity``.
+    """Return whether a file is encrypted to ``identity``.
 
-    Raises ConfigError for an unreadable identity, CannotDecrypt for a damaged header.
+    ``header`` is the first ``MAX_HEADER_BYTES`` of the file, or all of it. Raises ConfigError for an
+    unreadable identity, and CannotDecrypt for a damaged header.
     """
     pyrage = _pyrage("Backups are encrypted with age")
     identities = _identities(pyrage, identity)
@@ -157,7 +159,7 @@ def can_open(identity: Path, head: bytes) -> bool:
             return False
         raise CannotDecrypt(f"An encrypted file is damaged: {clean(str(exc), 160)}.") from exc
     except OSError:
-        pass  # the header was opened; the content after it is cut
+        pass  # the header was decrypted; only the content after it is truncated
     return True
 
 
@@ -173,11 +175,12 @@ def seal(
     progress: Progress | None = None,
     cancelled: Cancel | None = None,
 ) -> Iterator[Sequence[Item]]:
-    """Encrypt ``items`` for an upload as ``NAME.age``; the manifest stays unencrypted.
+    """Encrypt ``items`` for upload as ``NAME.age``. The manifest stays unencrypted.
 
-    The encrypted files are hidden in ``folder`` and removed when the block succeeds. If it fails, complete
-    ones are kept for the next attempt: encrypting again would give different bytes than those already
-    uploaded. Raises like ``encrypt``, also NotAllowed if a file does not match its item.
+    The encrypted files are hidden files in ``directory``, and are removed when the block succeeds. If it
+    fails, complete files are kept for the next attempt, because encrypting again would give different bytes
+    than those already uploaded. Raises the errors of ``encrypt_file``, and NotAllowed if a file does not
+    match its item.
     """
     sealed: list[Item] = []
     made: list[Path] = []
@@ -202,7 +205,7 @@ def seal(
 
 
 def _left_over(item: Item, folder: Path, stem: str, cancelled: Cancel | None) -> Item | None:
-    """An intact encrypted file left by an earlier attempt; damaged ones are removed."""
+    """Return an intact encrypted file left by an earlier attempt, and remove damaged ones."""
     sealed: Item | None = None
     for path in sorted(folder.glob(f"{stem}*{AGE}")):
         digest = sha256_of(path, cancelled)
@@ -216,7 +219,7 @@ def _left_over(item: Item, folder: Path, stem: str, cancelled: Cancel | None) ->
 
 
 def _sealed_name(stem: str, digest: str) -> str:
-    """File name with the digest, which is the only way to verify an encrypted file without the identity."""
+    """Return a file name that includes the digest, the only way to verify the file without the identity."""
     return f"{stem}-{digest[:16]}{AGE}"
 
 
@@ -227,16 +230,16 @@ def _remove(path: Path) -> None:
 
 def _changed(path: Path) -> NotAllowed:
     return NotAllowed(
-        f"{path} is not what was verified: its SHA-256 is another. It is not encrypted.",
-        "Bring the backup off the cluster again.",
+        f"{path} has changed since it was verified: its SHA-256 does not match. It was not encrypted.",
+        "Fetch the backup from the cluster again.",
         code=Refusal.FILE_CHANGED,
     )
 
 
 class _Reader:
-    """Input of age with checksum, progress and cancellation.
+    """The input stream for age, with a checksum, progress reports and cancellation.
 
-    age replaces exceptions with its own; ``fault`` keeps the original.
+    age replaces exceptions with its own, so ``error`` keeps the original.
     """
 
     def __init__(self, file: BinaryIO, meter: Meter, stop: Cancelled, cancelled: Cancel | None) -> None:
@@ -259,7 +262,7 @@ class _Reader:
 
 
 class _Writer:
-    """Output of age to a partial file, with checksum."""
+    """The output stream for age, which writes to a partial file and computes a checksum."""
 
     def __init__(self, landing: Landing) -> None:
         self._landing, self.digest = landing, hashlib.sha256()
@@ -275,7 +278,7 @@ class _Writer:
         return len(block)
 
     def flush(self) -> None:
-        """Nothing to do: the partial file is not buffered."""
+        """Do nothing, because the partial file is not buffered."""
 
 
 def _through(
@@ -286,10 +289,10 @@ def _through(
     progress: Progress | None,
     cancelled: Cancel | None,
     sha256: str | None = None,
-    right: Callable[[File], None] = lambda made: None,
+    right: Callable[[File], None] = lambda _: None,
 ) -> File:
-    """``right`` raises if the result must not be kept."""
-    stop = Cancelled(f"{doing}: this was stopped.", "Nothing is left of it.")
+    """Stream ``source`` through ``transform`` into ``target``. ``check_result`` raises to discard it."""
+    stop = Cancelled(f"{doing} was stopped.", "No partial file was left behind.")
     with faults(f"{source} cannot be read"):
         size = source.stat().st_size
         file = source.open("rb")
@@ -328,22 +331,22 @@ def _pyrage(why: str) -> Any:
     try:
         return importlib.import_module("pyrage")
     except ImportError as exc:
-        raise ConfigError(f"{why}, and pyrage is not installed.", advise_extra("age")) from exc
+        raise ConfigError(f"{why}, but pyrage is not installed.", advise_extra("age")) from exc
 
 
 def _recipient(pyrage: Any, entry: str, where: str) -> Any:
     if entry.upper().startswith(_SECRET):  # never show or keep it
         raise ConfigError(
-            f"{where}: there is a secret key of age where a public one belongs.",
-            "Name the public key, age1…; a secret key that lay here is better replaced by a new one.",
+            f"{where}: this is an age secret key, but a public key is expected.",
+            "Use the public key (age1…). It is best to replace a secret key that was stored here.",
         )
     kind = pyrage.ssh if entry.startswith("ssh-") else pyrage.x25519
     try:
         return kind.Recipient.from_str(entry)
     except (pyrage.RecipientError, ValueError) as exc:
         raise ConfigError(
-            f"{where}: {clean(entry, 80)!r} is no recipient of age: {clean(str(exc), 120)}.",
-            "Write it as age-keygen shows it, age1 and 58 letters and digits, or name an SSH public key.",
+            f"{where}: {clean(entry, 80)!r} is not a valid age recipient: {clean(str(exc), 120)}.",
+            "Write it as age-keygen prints it (age1 and 58 letters and digits), or use an SSH public key.",
         ) from exc
 
 
@@ -351,12 +354,12 @@ def _identities(pyrage: Any, path: Path) -> list[Any]:
     try:
         content = _read(path)
     except (OSError, UnicodeDecodeError) as exc:
-        reason = exc.strerror if isinstance(exc, OSError) else "it is no text"
+        reason = exc.strerror if isinstance(exc, OSError) else "it is not a text file"
         raise ConfigError(
             f"The identity file {path} cannot be read: {reason}.", "Check age_identity, or --identity."
         ) from exc
     wrong = ConfigError(
-        f"{path} holds no identity of age.",
+        f"{path} contains no age identity.",
         "It must hold a line AGE-SECRET-KEY-1…, as age-keygen writes it, or an SSH key without a passphrase.",
     )
     try:
@@ -375,7 +378,7 @@ def _lines(path: Path, store: str) -> list[tuple[int, str]]:
     try:
         numbered = enumerate(_read(path).splitlines(), 1)
     except (OSError, UnicodeDecodeError) as exc:
-        said = exc.strerror if isinstance(exc, OSError) else "it is no text"
+        said = exc.strerror if isinstance(exc, OSError) else "it is not a text file"
         raise ConfigError(f"{store}: the recipients in {path} cannot be read: {said}.") from exc
     return [(number, line) for number, line in numbered if line.strip() and not line.lstrip().startswith("#")]
 

@@ -1,4 +1,4 @@
-"""The kinds of stores and their configuration; creates stores and their encryption from it."""
+"""The kinds of stores and their configuration, from which stores and their encryption are created."""
 
 from __future__ import annotations
 
@@ -23,16 +23,16 @@ KINDS: Mapping[str, str] = {
     "nexus": "NexusSettings",
     "s3": "S3Settings",
 }
-"""Kind, which is also the name of its module, to the class of its settings there."""
+"""Maps each kind of store, which is also the name of its module, to its settings class."""
 
-MAX_AGE = 24.0  # hours
+MAX_AGE = 24.0
 
 
 @dataclass(frozen=True, slots=True)
 class BackupsConfig:
-    """Backups on this machine. ``max_age`` in hours; an empty rule keeps everything.
+    """The settings for backups on this machine. ``max_age`` is in hours, and an empty rule keeps everything.
 
-    ``age_identity``: identity file for backups from stores without their own.
+    ``age_identity`` is the identity file for stores that have none of their own.
     """
 
     directory: Path = Path()
@@ -53,7 +53,7 @@ class Encryption:
 
 @dataclass(frozen=True, slots=True)
 class StoreConfig:
-    """A store. ``encryption`` None: files are uploaded unencrypted."""
+    """The configuration of a store. If ``encryption`` is None, files are uploaded unencrypted."""
 
     name: str
     settings: StoreSettings
@@ -66,7 +66,7 @@ class StoreConfig:
 
 
 def settings_of(kind: str) -> type[StoreSettings]:
-    """The settings class of a kind. Raises KeyError for an unknown one."""
+    """Return the settings class for a kind of store. Raises KeyError for an unknown kind."""
     found: type[StoreSettings] = getattr(import_module(f"{__package__}.{kind}"), KINDS[kind])
     return found
 
@@ -74,9 +74,10 @@ def settings_of(kind: str) -> type[StoreSettings]:
 def open_backup_locations(
     cluster: str, backups: BackupsConfig, stores: Sequence[StoreConfig], former_folders: Sequence[Path] = ()
 ) -> BackupLocations:
-    """Where the backups of ``cluster`` are kept. Stores and recipients are opened when they are used.
+    """Return the locations where the backups of ``cluster`` are kept.
 
-    So this never raises: a wrongly configured store must not prevent the monitoring of a cluster.
+    Stores and recipients are opened only when they are used, so this never raises. A misconfigured store must
+    not prevent monitoring the cluster.
     """
     return BackupLocations(
         cluster,
@@ -99,9 +100,9 @@ def open_backup_locations(
 
 
 def open_recipients(config: StoreConfig) -> Recipients | None:
-    """Recipients for the encryption in ``config`` (see ``encryption.seal``); None without encryption.
+    """Return the recipients that ``config`` encrypts to, or None if it does not encrypt.
 
-    Raises ConfigError for an invalid recipient or missing pyrage.
+    Raises ConfigError if a recipient is invalid or pyrage is missing.
     """
     wanted = config.encryption
     if wanted is None:
@@ -112,7 +113,7 @@ def open_recipients(config: StoreConfig) -> Recipients | None:
 
 
 def _identity(config: StoreConfig, otherwise: str | None) -> Path | None:
-    """The store's identity file, or the common one, which earlier backups may need."""
+    """Return the store's identity file, or else the shared one, which earlier backups may need."""
     own = config.encryption.identity if config.encryption else None
     found = own or otherwise
     return Path(found) if found else None

@@ -1,4 +1,4 @@
-"""HTTP client for stores: custom CA, proxies from the environment, timeouts, errors as sentences."""
+"""An HTTP client for stores, with a custom CA, proxies from the environment, and readable errors."""
 
 from __future__ import annotations
 
@@ -36,17 +36,22 @@ from etcdtui.stores.server_address import host_of, trusting
 from etcdtui.text import clean
 
 ANSWER_LIMIT = 16 * 1024 * 1024
-"""Maximum size in bytes of responses other than objects."""
+"""The size limit for responses other than objects."""
 
 _CONNECT = 20.0  # seconds, also the timeout for each uploaded block
-_NETRC = "Each entry is: machine HOST login USER password PASSWORD; the file must be yours alone, mode 0600."
-_PROXY = "Write it as http://HOST:PORT or http://USER:PASSWORD@HOST:PORT, with %23 for # and %2F for / in it."
-_STAYS = "The local copy stays; it can be sent again."
+_NETRC = "Each entry is: machine HOST login USER password PASSWORD. You must own the file, with mode 0600."
+_PROXY = (
+    "Write it as http://HOST:PORT or http://USER:PASSWORD@HOST:PORT. "
+    "In the user and password, write # as %23 and / as %2F."
+)
+_STAYS = "The local copy is kept and can be uploaded again."
 
 
 class Http:
-    """Client for one server. ``name``: the store, ``url``: any URL on the
-    server, ``login``: user and password."""
+    """A client for the server of the store ``name``.
+
+    ``url`` is any URL on that server, and ``login`` is a user and password.
+    """
 
     def __init__(
         self,
@@ -89,9 +94,10 @@ class Http:
         headers: Mapping[str, str] | None = None,
         fine: tuple[int, ...] = (),
     ) -> tuple[int, Mapping[str, str], bytes]:
-        """Send one request; returns status, headers and body. ``what``: start of error messages.
+        """Send one request, without retries, and return the status, headers and body.
 
-        Statuses other than 200 to 299 and those in ``fine`` raise. No retries.
+        A status outside 200 to 299 raises an error unless it is in ``allowed_statuses``. Error messages start
+        with ``error_prefix``.
         """
         with self.open(method, url, what=what, body=body, headers=headers, fine=fine) as answer:
             content = b"".join(_upto(answer, ANSWER_LIMIT))
@@ -108,7 +114,7 @@ class Http:
         headers: Mapping[str, str] | None = None,
         fine: tuple[int, ...] = (),
     ) -> Iterator[urllib3.BaseHTTPResponse]:
-        """Like ``ask``, with a body that the caller reads."""
+        """Send a request like ``request``, but yield the response so that the caller can stream its body."""
         answer: urllib3.BaseHTTPResponse | None = None
         connection: Any = None
         with self._faults(what):
@@ -142,7 +148,7 @@ class Http:
 
 @contextlib.contextmanager
 def transport_faults(what: str, host: str) -> Iterator[None]:
-    """Convert errors of urllib3 into sentences that start with ``what``."""
+    """Convert urllib3's exceptions into etcdtui errors whose messages start with ``error_prefix``."""
     try:
         yield
     except (failed.HTTPError, OSError) as exc:
@@ -156,21 +162,21 @@ def transport_faults(what: str, host: str) -> Iterator[None]:
 
 
 def transport_fault(what: str, host: str, exc: Exception) -> EtcdTuiError | None:
-    """Error for an exception of urllib3; None for unrelated ones."""
+    """Return the etcdtui error for an exception of urllib3, or None for an unrelated exception."""
     match exc:
         case failed.NameResolutionError():
-            return NameUnknown(f"{what}: {host} has no address.", _STAYS)
+            return NameUnknown(f"{what}: {host} does not resolve.", _STAYS)
         case failed.NewConnectionError():
-            return ConnectionRefused(f"{what}: {host} cannot be connected to: {_inner(exc)}.", _STAYS)
+            return ConnectionRefused(f"{what}: the connection to {host} failed: {_inner(exc)}.", _STAYS)
         case failed.ConnectTimeoutError() | failed.ReadTimeoutError() | TimeoutError():
             return TimedOut(f"{what}: {host} does not answer.", _STAYS)
         case failed.ProxyError():
-            return Unreachable(f"{what}: the proxy does not let us through: {_inner(exc)}.", _STAYS)
+            return Unreachable(f"{what}: the proxy connection failed: {_inner(exc)}.", _STAYS)
         case failed.SSLError() | ssl.SSLError():
             return _tls_fault(what, host, exc)
         case failed.ProtocolError() | failed.IncompleteRead() | ConnectionError():
             if isinstance(_root(exc), TimeoutError):
-                return TimedOut(f"{what}: {host} takes no more of it.", _STAYS)
+                return TimedOut(f"{what}: {host} stopped accepting data.", _STAYS)
             return Dropped(f"{what}: {host} closed the connection early.", _STAYS)
         case failed.HTTPError():
             return Unreachable(f"{what}: {clean(str(exc), 200)}.", _STAYS)
@@ -181,17 +187,20 @@ def _tls_fault(what: str, host: str, exc: Exception) -> EtcdTuiError:
     cause = _root(exc)
     if isinstance(cause, ssl.SSLEOFError | ssl.SSLZeroReturnError | ConnectionError):
         return Dropped(f"{what}: {host} closed the connection early.", _STAYS)
-    about = "the certificate of" if isinstance(cause, ssl.SSLCertVerificationError) else "TLS with"
+    if isinstance(cause, ssl.SSLCertVerificationError):
+        problem = f"the certificate of {host} was rejected"
+    else:
+        problem = f"TLS with {host} failed"
     return TlsFailed(
-        f"{what}: {about} {host} does not fit: {_inner(exc)}.",
-        "Name its authority with ca, or have the certificate renewed.",
+        f"{what}: {problem}: {_inner(exc)}.",
+        "Set ca to the file of its CA, or have the certificate renewed.",
     )
 
 
 def fault(
     store: str, what: str, status: int, reason: str, body: str, headers: Mapping[str, str] | None = None
 ) -> EtcdTuiError:
-    """Error for an unsuccessful HTTP status."""
+    """Return the error for an unsuccessful HTTP status."""
     words = clean(reason, 120)
     if body.strip() and not body.lstrip().startswith("<"):
         words = clean(body.strip(), 200)
@@ -200,32 +209,32 @@ def fault(
         case 400 if "content type" in f"{reason} {body}".lower():
             return StoreFault(
                 text,
-                "By default Nexus refuses files whose type it does not know: switch off Strict Content Type "
-                "Validation in the settings of that repository.",
+                "By default, Nexus rejects files of unknown type. Turn off Strict Content Type Validation "
+                "in the settings of that repository.",
                 again=False,
             )
         case 401:
-            return AuthFailed(text, "Check user and password: of the environment, the keyring or netrc.")
+            return AuthFailed(text, "Check the user and password in the environment, the keyring or netrc.")
         case 403:
-            return Forbidden(text, "The user may not do this there; ask for the right to.")
+            return Forbidden(text, "The user is not allowed to do this. Ask for the permission.")
         case 404:
             return NotFound(text, "Check the address and that the repository exists.")
         case 407:
-            return AuthFailed(text, "The proxy wants a user and a password; name them in its address.")
+            return AuthFailed(text, "The proxy requires a user and password. Add them to its address.")
         case 413:
             return StoreFull(
                 text,
-                "It takes no object so large: raise the limit there or in the proxy before it.",
+                "The object is too large. Raise the limit in the store or in the proxy in front of it.",
                 again=False,
             )
         case 507:
-            return StoreFull(text, f"It is full: make room there. {_STAYS}")
+            return StoreFull(text, f"The store is full. Free up space there. {_STAYS}")
         case 301 | 302 | 303 | 307 | 308:
             where = clean((headers or {}).get("Location", "elsewhere"), 200)
-            return ConfigError(text, f"It points to {where}: name that address.")
+            return ConfigError(text, f"It redirects to {where}. Configure that address instead.")
         case _ if status >= 500:
-            return StoreFault(text, f"It has a problem of its own. {_STAYS}")
-    return StoreFault(text, "Look into its log.", again=False)
+            return StoreFault(text, f"The server has an internal problem. {_STAYS}")
+    return StoreFault(text, "Check the server's log.", again=False)
 
 
 def find_login(
@@ -235,9 +244,9 @@ def find_login(
     user: str | None,
     variables: tuple[str | None, str | None],
 ) -> tuple[str, str] | None:
-    """User and password from the given environment variables, the keyring or netrc; None if none has them.
+    """Return the user and password from the named environment variables, the keyring or netrc.
 
-    ``user``: from the configuration. Raises ConfigError.
+    Returns None if none of them has a login. ``user`` comes from the configuration. Raises ConfigError.
     """
     user = secret(environ, variables[0], store) or user
     password = secret(environ, variables[1], store)
@@ -251,7 +260,7 @@ def find_login(
     try:
         entry = netrc.netrc(str(path)).authenticators(host_of(url))
     except netrc.NetrcParseError as exc:  # the message may contain a password
-        raise ConfigError(f"{path} cannot be read: line {exc.lineno} is not as it must be.", _NETRC) from None
+        raise ConfigError(f"{path} cannot be read: line {exc.lineno} is malformed.", _NETRC) from None
     except UnicodeDecodeError:
         raise ConfigError(f"{path} cannot be read: it is not UTF-8.", _NETRC) from None
     except OSError as exc:
@@ -274,8 +283,10 @@ def _keyring(service: str, user: str) -> str | None:
 
 
 def proxy_of(scheme: str, host: str) -> SplitResult | None:
-    """Proxy for ``host`` from the environment. Raises ConfigError without the proxy's
-    address, which may contain a password."""
+    """Return the proxy for ``host`` from the environment, or None.
+
+    Raises ConfigError, which leaves out the proxy's address because it may contain a password.
+    """
     proxy = urllib.request.getproxies().get(scheme)
     if not proxy or urllib.request.proxy_bypass(host):
         return None
@@ -285,16 +296,15 @@ def proxy_of(scheme: str, host: str) -> SplitResult | None:
         if via.scheme not in ("http", "https"):
             wrong = "its scheme is neither http nor https"
         elif not via.hostname:
-            wrong = "it names no host"
+            wrong = "it has no host"
         elif via.port == 0 or via.path.strip("/") or via.query or via.fragment:
             wrong = "something other than a port follows its host"
         else:
             urllib3.util.parse_url(f"{via.scheme}://{_bracketed(via.hostname)}")
     except ValueError:  # the message may contain a password
-        wrong = "its host or its port cannot be one"
+        wrong = "its host or port is invalid"
     if wrong:
-        which = f"The proxy for {scheme} that the environment names"
-        raise ConfigError(f"{which} cannot be used: {wrong}.", _PROXY)
+        raise ConfigError(f"The {scheme} proxy set in the environment cannot be used: {wrong}.", _PROXY)
     return via
 
 
@@ -310,12 +320,12 @@ def _upto(answer: urllib3.BaseHTTPResponse, limit: int) -> Iterator[bytes]:
 
 
 def _inner(exc: BaseException) -> str:
-    """Message of the original error, without the library's wrappers."""
+    """Return the message of the original error, without the library's wrappers."""
     cause = _root(exc)
     if isinstance(cause, ssl.SSLCertVerificationError):
         return clean(cause.verify_message, 160)
-    if isinstance(cause, OSError) and cause.errno:
-        return os.strerror(cause.errno) if not isinstance(cause, ssl.SSLError) else clean(str(cause), 160)
+    if isinstance(cause, OSError) and cause.errno and not isinstance(cause, ssl.SSLError):
+        return os.strerror(cause.errno)
     return clean(str(cause), 160)
 
 

@@ -31,7 +31,7 @@ from etcdtui.stores.server_address import check_address
 
 _REST = "service/rest/v1"
 _SETTLING = (0.3, 0.7, 1.5)
-"""Seconds to wait for an upload to appear in Nexus' search, before the object is read back instead."""
+"""Seconds to wait for an upload to appear in the Nexus search before reading the object back instead."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,9 +39,10 @@ class NexusSettings:
     """A raw repository, or another server that supports HTTP PUT."""
 
     url: str
-    prefix: str = ""  # a folder in it
+    prefix: str = ""  # a directory in the repository
     ca: FilePath | None = None  # CA of the server
-    user: str | None = None  # the password: variable, keyring "etcdtui NAME", netrc; in this order
+    # The password is looked up in this order: environment variable, keyring entry "etcdtui NAME", netrc.
+    user: str | None = None
     user_env: str | None = None  # names of environment variables
     password_env: str | None = None
     netrc: FilePath | None = None  # default $NETRC, then ~/.netrc
@@ -53,7 +54,7 @@ class NexusSettings:
         if self.netrc:
             if not os.path.isfile(self.netrc):
                 raise ConfigError(
-                    f"{name}: there is no netrc file {self.netrc}.", "Check netrc of the store."
+                    f"{name}: there is no netrc file {self.netrc}.", "Check the store's netrc setting."
                 )
             environ = {**environ, "NETRC": self.netrc}
         login = find_login(name, self.url, environ, self.user, (self.user_env, self.password_env))
@@ -61,11 +62,11 @@ class NexusSettings:
 
 
 class NexusStore:
-    """``url``: address of the repository,
-    ``https://nexus.example.com/repository/etcd``; ``prefix``: folder in it.
+    """A repository at ``url``, such as ``https://nexus.example.com/repository/etcd``.
 
-    ``login``: user and password (``http.find_login``), ``ca``: file with the server's CA. Unencrypted HTTP is
-    refused unless ``plain``, because a backup contains every secret of the cluster.
+    ``prefix`` is a directory in it. ``login`` is a user and password (see ``http.find_login``), and ``ca`` is
+    a file with the server's CA. Unencrypted HTTP is refused unless ``plain`` is set, because a backup
+    contains every secret of the cluster.
     """
 
     def __init__(
@@ -103,8 +104,8 @@ class NexusStore:
         progress: Progress | None = None,
         cancelled: Cancel | None = None,
     ) -> None:
-        """Implements ``Store.put`` as one streamed PUT. The server discards interrupted uploads."""
-        what, size = f"{name} cannot be brought to {self._name}", file.stat().st_size
+        """Upload a file in one streamed PUT. The server discards interrupted uploads."""
+        what, size = f"{name} cannot be uploaded to {self._name}", file.stat().st_size
         body = blocks_of(file, Meter(name, size, progress), stopped(name, self._name), cancelled)
         headers = {
             "Content-Length": str(size),
@@ -125,7 +126,7 @@ class NexusStore:
         self._new.add(name)
 
     def list(self, under: str = "") -> list[Stored]:
-        """Implements ``Store.list``. Needs Nexus: plain HTTP servers cannot list their contents."""
+        """List the objects. This needs Nexus, because plain HTTP servers cannot list their contents."""
         what = f"The backups in {self._name} cannot be listed"
         files: list[Stored] = []
         prefix = f"{self._prefix}{under}/" if under else self._prefix
@@ -137,7 +138,7 @@ class NexusStore:
             answer = self._ask_rest("assets", query, what)
             if answer is None:
                 raise StoreFault(
-                    f"{what}: it does not answer as Nexus does.", "It can only be written to.", again=False
+                    f"{what}: it does not respond like Nexus.", "It can only be written to.", again=False
                 )
             seen += len(answer.get("items") or ())
             for asset in answer.get("items") or ():
@@ -148,13 +149,15 @@ class NexusStore:
         return sorted(files, key=lambda stored: stored.name)
 
     def stat(self, name: str) -> Stored | None:
-        what = f"{self._name} cannot be asked for {name}"
+        what = f"{name} cannot be looked up in {self._name}"
         status, headers, _ = self._http.ask("HEAD", self._url(name), what=what, fine=(404,))
         if status == 404:
             return None
         length = headers.get("Content-Length", "")
         if not length.isdigit():
-            raise UnexpectedOutput(f"{what}: it does not say how large it is.", "Check the proxy before it.")
+            raise UnexpectedOutput(
+                f"{what}: the response has no Content-Length.", "Check the proxy in front of the store."
+            )
         return Stored(name, int(length), _http_date(headers.get("Last-Modified")), self._digest(name))
 
     @contextlib.contextmanager
@@ -167,7 +170,7 @@ class NexusStore:
 
     @contextlib.contextmanager
     def read_on(self, name: str, begin: int) -> Iterator[tuple[int, Iterator[bytes]]]:
-        """Implements ``Store.read_on``. Not every server supports range requests."""
+        """Open an object at ``start``. Not every server supports range requests."""
         if not begin:
             with self.read_back(name) as blocks:
                 yield 0, blocks
@@ -178,7 +181,7 @@ class NexusStore:
             part = answer.headers.get("Content-Range", "").startswith(f"bytes {begin}-")
             if answer.status == 206 and not part:
                 raise UnexpectedOutput(
-                    f"{what}: it sent another part of it than was asked for.", "Check the proxy before it."
+                    f"{what}: it sent a different range than requested.", "Check the proxy in front of it."
                 )
             yield begin if part else 0, answer.stream(BLOCK)
 
@@ -190,7 +193,7 @@ class NexusStore:
         return f"{self._base}/{quote(self._prefix + check_name(name))}"
 
     def _digest(self, name: str) -> str | None:
-        """SHA-256 from Nexus' search; None without Nexus, or if the object is not indexed yet."""
+        """Return the SHA-256 from the Nexus search, or None without Nexus or if it is not indexed yet."""
         path = self._prefix + name
         for pause in (*(_SETTLING if name in self._new else ()), None):
             for asked in (path, f"/{path}"):  # older and newer versions differ in the leading slash

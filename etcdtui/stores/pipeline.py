@@ -1,4 +1,4 @@
-"""The download of one file, from a host or a store: streamed, hashed in transit, resumed, verified."""
+"""Download one file from a host or a store: streamed, hashed in transit, resumable and verified."""
 
 from __future__ import annotations
 
@@ -17,12 +17,14 @@ from etcdtui.text import clean, size
 
 T = TypeVar("T")
 Blocks = Generator[tuple[int, bytes], None, None]
-"""Blocks of a file, each with its offset. An empty one gives the chance to cancel."""
+"""The blocks of a file, each with its offset. An empty block gives the caller a chance to cancel."""
 
 
 class Source(Protocol):
-    """The file ``name`` in ``place``. ``sha256``: in hex, if known beforehand. A read begins at a multiple of
-    ``step`` bytes."""
+    """The file ``name`` in ``location``, with its hex ``sha256`` if that is known in advance.
+
+    A read starts at a multiple of ``resume_alignment`` bytes.
+    """
 
     place: str
     name: str
@@ -31,22 +33,27 @@ class Source(Protocol):
     step: int
 
     def read(self, begin: int) -> Blocks:
-        """From ``begin`` to the end, or from 0 if it cannot skip. Raises NotAllowed if the file changed."""
+        """Yield the blocks from ``start``, or from 0 if seeking is impossible.
+
+        Raises NotAllowed if the file has changed.
+        """
 
     def ask_digest(self) -> str | None:
-        """The SHA-256 as the place computes it; None if that is not to be relied on."""
+        """Return the SHA-256 as the source computes it, or None if that cannot be relied on."""
 
     def choose_pause(self, error: EtcdTuiError, failures: int, silence: float) -> float:
-        """Seconds until the next attempt, after ``failures`` and ``silence`` seconds without a new byte.
-        Raises if there is to be none."""
+        """Return the seconds to wait before the next attempt, or raise to give up.
+
+        ``failures`` counts the failed attempts, and ``silence`` the seconds, since the last new byte.
+        """
 
     def reject(self, why: str) -> EtcdTuiError:
-        """The error for wrong content."""
+        """Return the error for content that does not match."""
 
 
 @dataclass(slots=True)
 class Download:
-    """The download of ``source`` to ``target``, mode 0600, by way of ``<target>.part``."""
+    """Downloads ``source`` to ``<target>.part`` and then renames it to ``target`` (mode 0600)."""
 
     source: Source
     target: Path
@@ -55,14 +62,15 @@ class Download:
     _landing: Landing | None = None
 
     def run(self, stack: ExitStack) -> File:
-        """Download and verify; ``stack`` holds the lock on the ``.part`` file, for ``settle``.
+        """Download and verify the file. ``stack`` holds the lock on the ``.part`` file until ``commit``.
 
-        Raises NotAllowed (it changed, another file is here, another etcdtui downloads it), LocalFault,
-        Cancelled, and the source's errors. The ``.part`` file stays unless its content is wrong.
+        Raises NotAllowed if the source changed, a different file exists here, or another etcdtui is
+        downloading it. Also raises LocalFault, Cancelled and the source's errors. The ``.part`` file is kept
+        unless its content is wrong.
         """
         source, meter = self.source, Meter(self.target.name, self.source.size, self.progress)
         if landed(self.target):
-            meter.at(0, "reading what is here already")
+            meter.at(0, "checking the existing file")
             here = sha256_of(self.target, self.cancelled)
             if here != (source.sha256 or self._retry(source.ask_digest, meter)):
                 raise taken(self.target)
@@ -76,11 +84,11 @@ class Download:
         except EtcdTuiError as error:
             if landing.length:
                 kept = f"{size(landing.length)} of {size(source.size)} are kept in {landing.part}"
-                error.hint = f"{error.hint} {kept}; the next attempt continues there.".lstrip()
+                error.hint = f"{error.hint} {kept}; the next attempt resumes from there.".lstrip()
             raise
 
     def settle(self) -> None:
-        """Give the verified file its name. Raises NotAllowed, LocalFault."""
+        """Give the verified file its final name. Raises NotAllowed or LocalFault."""
         if self._landing is not None:
             self._landing.settle()
 
@@ -88,7 +96,7 @@ class Download:
         source, resumed = self.source, landing.length >= self.source.step
         received, sealed = self._retry(lambda: self._receive(landing, meter), meter)
         landing.sync()
-        # A snapshot ends with its own digest, which spares the place to compute one.
+        # A snapshot ends with its own digest, so the source does not have to compute one.
         expected = source.sha256 or (received if sealed else self._retry(source.ask_digest, meter))
         if expected in (None, received):
             return received
@@ -97,11 +105,11 @@ class Download:
             return self._fill(landing, meter)
         landing.discard()
         raise source.reject(
-            f"its SHA-256 is {received[:16]}… instead of {str(expected)[:16]}…. What came was thrown away"
+            f"its SHA-256 is {received[:16]}… instead of {str(expected)[:16]}…. The download was discarded"
         )
 
     def _receive(self, landing: Landing, meter: Meter) -> tuple[str, bool]:
-        """One attempt. Returns the SHA-256, and whether the file ends with that of everything before."""
+        """Make one attempt. Return the SHA-256, and whether the file ends with a valid digest of itself."""
         source = self.source
         with ExitStack() as stack:
 
@@ -113,7 +121,7 @@ class Download:
             for offset, block in stack.enter_context(closing(source.read(landing.length))):
                 self._pause(0)
                 if offset != landing.length:
-                    meter.at(0, f"{source.place} cannot go on in the middle; it begins again from zero.")
+                    meter.at(0, f"{source.place} cannot resume; starting again from the beginning.")
                     sums = hash_from(0)
                 if offset + len(block) > source.size:
                     raise source.reject(f"it has more than {source.size} bytes")
@@ -121,11 +129,11 @@ class Download:
                 landing.write(block)
                 meter.at(landing.length)
             if landing.length < source.size:
-                raise Dropped(f"{source.place} ended {source.name} early, after {size(landing.length)}.")
+                raise Dropped(f"{source.place} stopped sending {source.name} after {size(landing.length)}.")
             return sums.hexdigest(), sums.sealed
 
     def _retry(self, attempt: Callable[[], T], meter: Meter) -> T:
-        """Repeat ``attempt`` as long as the source allows; new bytes restore its patience."""
+        """Repeat ``attempt`` for as long as the source allows. New bytes reset the failure count."""
         failures, since, most = 0, 0.0, self._length
         while True:
             try:
@@ -143,7 +151,9 @@ class Download:
         return self._landing.length if self._landing else 0
 
     def _pause(self, seconds: float) -> None:
-        if seconds:
-            (self.cancelled.wait if self.cancelled else time.sleep)(seconds)
+        if seconds and self.cancelled:
+            self.cancelled.wait(seconds)
+        elif seconds:
+            time.sleep(seconds)
         if self.cancelled and self.cancelled.is_set():
             raise Cancelled(f"Fetching {self.source.name} from {self.source.place} was stopped.")

@@ -1,4 +1,4 @@
-"""A store in an S3 bucket, or a compatible one: MinIO, Ceph, OpenShift Data Foundation."""
+"""A store in an S3 bucket, on Amazon or a compatible server: MinIO, Ceph, OpenShift Data Foundation."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ from etcdtui.stores.base import SILENCE, FilePath, Stored, check_count, check_na
 from etcdtui.stores.server_address import check_address, trusting
 
 PART_SIZE = 8 * 1024 * 1024
-"""Size in bytes of the parts that are held in memory and uploaded; smaller files need one request."""
+"""The size of the parts that are held in memory and uploaded. Smaller files need only one request."""
 
 _MOST_PARTS = 10_000
 _CONNECT = 20.0  # seconds, also the timeout for each uploaded block
-_TRIES = 3  # attempts for each request, with pauses
+_TRIES = 3  # for each request, with backoff
 _WRONG_CONTENT = ("BadDigest", "XAmzContentChecksumMismatch")
 
 
@@ -38,7 +38,7 @@ class S3Settings:
     prefix: str = ""
     endpoint: str | None = None  # default: Amazon's
     region: str | None = None
-    profile: str | None = None  # of ~/.aws; credentials come from boto's sources
+    profile: str | None = None  # in ~/.aws; credentials come from boto's usual sources
     ca: FilePath | None = None
     plain: bool = False
 
@@ -56,15 +56,17 @@ class S3Settings:
 
 
 class S3Store:
-    """Objects are ``prefix/name`` in ``bucket``, which must exist.
+    """Stores objects as ``prefix/name`` in ``bucket``, which must exist.
 
-    ``endpoint``: address of a server other than Amazon's; the bucket is then part of the path instead of the
-    host name. ``ca``: file with the server's CA. Credentials come from boto's sources: the environment,
-    ``~/.aws``, the ``profile``, the machine's role. Unencrypted HTTP is refused unless ``plain``. A stalled
-    transfer fails after three times ``silence`` seconds. S3 does not list the parts of an interrupted upload;
-    a lifecycle rule for incomplete uploads removes them.
+    ``endpoint`` is the address of a server other than Amazon's. With it, the bucket is part of the path
+    instead of the host name. ``ca`` is a file with the server's CA. Credentials come from boto's sources: the
+    environment, ``~/.aws``, the ``profile`` and the machine's role. Unencrypted HTTP is refused unless
+    ``plain`` is set.
 
-    Raises ConfigError. Wrong credentials are only reported on first use.
+    A stalled transfer fails after three times ``stall_timeout`` seconds. S3 does not list the parts of an
+    interrupted upload; a lifecycle rule for incomplete uploads removes them.
+
+    Raises ConfigError. Wrong credentials are reported only on first use.
     """
 
     def __init__(
@@ -82,10 +84,12 @@ class S3Store:
     ) -> None:
         if importlib.util.find_spec("boto3") is None:
             raise ConfigError(
-                f"{name} is a store of kind s3, and boto3 is not installed.", advise_extra("s3")
+                f"{name} is a store of kind s3, but boto3 is not installed.", advise_extra("s3")
             )
         if not bucket or "/" in bucket:
-            raise ConfigError(f"{name}: {bucket!r} is no bucket.", "Name the bucket alone, without s3://.")
+            raise ConfigError(
+                f"{name}: {bucket!r} is not a valid bucket name.", "Give only the name, without s3://."
+            )
         if endpoint is not None:
             check_address(name, endpoint, "endpoint", "https://s3.example.com", plain=plain)
         trusting(name, ca)
@@ -108,7 +112,7 @@ class S3Store:
         progress: Progress | None = None,
         cancelled: Cancel | None = None,
     ) -> None:
-        """Implements ``Store.put``, for large files in parts. An object with the same content is kept."""
+        """Upload a file, in parts if it is large. An existing object with the same content is kept."""
         size = file.stat().st_size
         place = self._place(name)
         if self.stat(name) is not None:
@@ -117,7 +121,7 @@ class S3Store:
         try:
             with (
                 faults(f"{file} cannot be read"),
-                self._faults(f"{name} cannot be brought to {self._name}"),
+                self._faults(f"{name} cannot be uploaded to {self._name}"),
                 file.open("rb") as source,
             ):
                 for left in reversed(range(_TRIES)):
@@ -150,7 +154,7 @@ class S3Store:
             with self._faults(what):
                 answer = self._client.list_objects_v2(Bucket=self._bucket, Prefix=prefix, **more)
             if "IsTruncated" not in answer:
-                raise UnexpectedOutput(f"{what}: it does not answer as S3 does.", "Check the endpoint.")
+                raise UnexpectedOutput(f"{what}: it does not respond like S3.", "Check the endpoint.")
             for entry in answer.get("Contents", ()):
                 name = str(entry["Key"]).removeprefix(self._prefix)
                 with contextlib.suppress(ConfigError):  # not a name that etcdtui creates
@@ -162,11 +166,13 @@ class S3Store:
             more = {"ContinuationToken": token}
 
     def stat(self, name: str) -> Stored | None:
-        """Implements ``Store.stat``. The digest is known for objects uploaded in
-        one request, if the server keeps it."""
+        """Return the metadata of one object, or None if it does not exist.
+
+        The digest is known only for objects uploaded in one request, and only if the server keeps it.
+        """
         place = self._place(name)
         try:
-            with self._faults(f"{self._name} cannot be asked for {name}"):
+            with self._faults(f"{name} cannot be looked up in {self._name}"):
                 answer = self._head(place)
         except NotFound:
             return None
@@ -188,7 +194,7 @@ class S3Store:
 
     @contextlib.contextmanager
     def read_on(self, name: str, begin: int) -> Iterator[tuple[int, Iterator[bytes]]]:
-        """Implements ``Store.read_on``. S3 supports range requests, compatible servers may not."""
+        """Open an object at ``start``. S3 supports range requests, but compatible servers may not."""
         only = {"Range": f"bytes={begin}-"} if begin else {}
         with self._faults(f"{name} cannot be read from {self._name}"):
             answer = self._client.get_object(**self._place(name), **only)
@@ -209,12 +215,12 @@ class S3Store:
     def _must_be(
         self, name: str, size: int, digest: str, progress: Progress | None, cancelled: Cancel | None
     ) -> None:
-        """Raises NotAllowed if the stored object has another content, NotFound if there is none."""
+        """Raise NotAllowed if the stored object has different content, or NotFound if there is none."""
         found = self.stat(name)
         if found is None:
             raise NotFound(
-                f"{name} was sent to {self._name}, and there is no such object now.",
-                "Send it again; if this repeats, look into the store's own log. The local copy stays.",
+                f"{name} was uploaded to {self._name}, but the object is not there.",
+                "Upload it again. If this happens again, check the store's own log. The local copy is kept.",
             )
         if found.size != size:
             raise taken(self._name, name)
@@ -273,8 +279,10 @@ class S3Store:
             self._sending = None
 
     def _once(self, call: Callable[..., Any], exists: tuple[int, ...] = (409, 412)) -> None:
-        """Upload only if the object does not exist; ``exists`` are the statuses for one that does. Servers
-        without this condition were checked before."""
+        """Make ``call`` conditional on the object not existing. ``exists_statuses`` mean that it does.
+
+        If the server does not support the condition, call without it and rely on the earlier check.
+        """
         for only in ({"IfNoneMatch": "*"}, {}):
             try:
                 call(**only)
@@ -287,7 +295,7 @@ class S3Store:
                     raise
 
     def _before_send(self, **_: Any) -> None:
-        """From here on, reads of the part are sent to the server instead of being used for its signature."""
+        """Tell the current part that further reads are for sending, no longer for computing its signature."""
         if self._sending is not None:
             self._sending.begin()
 
@@ -295,9 +303,10 @@ class S3Store:
     def _client(self) -> Any:
         if self._made is None:
             where = urlsplit(self._endpoint or "https://s3.amazonaws.com")
-            http = importlib.import_module("etcdtui.stores.http")  # imports urllib3
-            # boto reads it too, and its errors would contain the proxy's address
-            http.proxy_of(where.scheme, where.hostname)
+            from etcdtui.stores.http import proxy_of  # late, because it imports urllib3
+
+            # Validate the proxy first. boto reads it too, and its errors would reveal the proxy's address.
+            proxy_of(where.scheme, where.hostname or "")
             boto3 = importlib.import_module("boto3")
             config = importlib.import_module("botocore.config").Config(
                 connect_timeout=min(_CONNECT, self._silence),
@@ -318,10 +327,10 @@ class S3Store:
         return self._made
 
     def _faults(self, what: str) -> contextlib.AbstractContextManager[None]:
-        s3_faults = importlib.import_module("etcdtui.stores.s3_errors").s3_faults  # imports botocore
+        from etcdtui.stores.s3_errors import s3_faults  # late, because it imports botocore
+
         host = urlsplit(self._endpoint or "").hostname or "S3"
-        made: contextlib.AbstractContextManager[None] = s3_faults(self._name, host, what)
-        return made
+        return s3_faults(self._name, host, what)
 
 
 class _Stop(Exception):
@@ -329,7 +338,7 @@ class _Stop(Exception):
 
 
 class _Exists(Exception):
-    """An object with this name exists: of another client, or of an attempt whose response was lost."""
+    """An object with this name exists, created by another client or by an attempt whose response was lost."""
 
 
 class _Flow:
@@ -343,7 +352,7 @@ class _Flow:
 
 
 class _Part(io.BytesIO):
-    """Body of one request, with progress."""
+    """The body of one request, which reports progress as it is sent."""
 
     def __init__(self, content: bytes, offset: int, flow: _Flow) -> None:
         super().__init__(content)
@@ -375,7 +384,7 @@ def _code(exc: Any) -> str:
 
 
 def _unknown_checksum(exc: Any) -> bool:
-    """Whether the server rejected the checksum header rather than the content."""
+    """Return whether the server rejected the checksum header rather than the content."""
     error, meta = exc.response.get("Error", {}), exc.response.get("ResponseMetadata", {})
     named = "checksum" in str(error.get("Message", "")).lower() or _code(exc) == "NotImplemented"
     return meta.get("HTTPStatusCode") in (400, 501) and named and _code(exc) not in _WRONG_CONTENT
@@ -386,7 +395,7 @@ def _md5(content: bytes) -> str:
 
 
 def _full_digest(answer: dict[str, Any]) -> str | None:
-    """SHA-256 of the whole object in hex; None for uploads in parts, or if the server does not keep it."""
+    """Return the object's SHA-256 in hex, or None for a multipart upload or if the server keeps none."""
     told = answer.get("ChecksumSHA256") or ""
     if "-" in told or answer.get("ChecksumType", "FULL_OBJECT") != "FULL_OBJECT":
         return None

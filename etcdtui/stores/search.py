@@ -1,4 +1,4 @@
-"""Finds the backups that a user means by a file, a folder, an archive or a time stamp."""
+"""Find the backups that a user refers to by a file, a directory, an archive or a time stamp."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ from etcdtui.text import clean, grouped
 STAMP: Final = re.compile(r"\d{4}-\d\d-\d\d_\d{6}")
 ARCHIVES: Final = (".tar.gz", ".tgz", ".tar")
 PACKED: Final = (".zip", ".tar.zst", ".tar.xz", ".db.gz", ".db.zst", ".db.xz")  # reported, never unpacked
-DATABASE: Final = "db"  # etcd's own name for its file
-DEEPEST: Final = 32  # levels of folders below the named one
-MOST: Final = 20_000  # folders that are searched
+DATABASE: Final = "db"
+DEEPEST: Final = 32  # levels below the given directory
+MOST: Final = 20_000
 
 
 @dataclass(frozen=True, slots=True)
 class SharedFolder:
-    """A folder that may have backups of several clusters. ``accept`` takes the directory of one backup."""
+    """A directory that may hold backups of several clusters. ``accept`` filters their directories."""
 
     path: Path
     accept: Callable[[Path], bool]
@@ -41,8 +41,11 @@ Folders = Sequence[Path | SharedFolder]
 
 @dataclass(frozen=True, slots=True)
 class Found:
-    """A backup in ``folder``, or its single ``file`` that was named; ``backup`` is None for a file of another
-    name. ``shown``: the folder as the user knows it, which may be in an archive."""
+    """A backup in ``directory``, or the single ``file`` of it that the user specified.
+
+    ``backup`` is None for a file that is not named like a backup. ``display_path`` is the directory as the
+    user knows it, which may be inside an archive.
+    """
 
     folder: Path
     shown: Path
@@ -55,62 +58,65 @@ class Found:
 
     @property
     def snapshot(self) -> Path | None:
-        """The named file, or else the backup's snapshot, even if it is compressed."""
+        """The specified file, or otherwise the backup's snapshot, even if it is compressed."""
         own = self.backup and (self.backup.snapshot or self.backup.packed)
         name = self.file or (own.name if own else "")
         return self.folder / name if name else None
 
     def find_resources(self) -> Path | None:
-        """The second file of the backup, also if only its snapshot was named. Raises LocalFault."""
+        """Return the backup's resources file, even if only its snapshot was specified. Raises LocalFault."""
         backup = self.backup
         if backup and self.file:
-            with faults(f"{clean(str(self.shown))} cannot be looked at"):
+            with faults(f"{clean(str(self.shown))} cannot be accessed"):
                 beside = _list(self.folder, os.listdir(self.folder))
             backup = next((each.backup for each in beside if each.snapshot == self.snapshot), None)
         return self.folder / backup.resources.name if backup and backup.resources else None
 
     @property
     def manifest(self) -> Path | None:
-        """Where its manifest is, if it has one."""
+        """The path where the backup's manifest would be, or None if this is not a backup."""
         return self.folder / manifest_name(self.backup) if self.backup else None
 
     @property
     def refusal(self) -> NotAllowed | None:
-        """Why it is not read, although it may be a backup."""
+        """The reason why this is not read even though it may be a backup, or None."""
         path = clean(str(self.shown / self.file))
         if self.file.endswith(AGE):
             stamp = STAMP.search(self.file)
             return NotAllowed(
-                f"{path} is encrypted: what it holds cannot be found out from it.",
-                f"{name_command('fetch', stamp[0] if stamp else 'STAMP')} brings the backup from its store "
-                "to this machine, opens it and proves it. Or decrypt it with age -d.",
+                f"{path} is encrypted, so its contents cannot be inspected.",
+                "Decrypt it with age -d, or fetch, decrypt and verify the backup from its store with "
+                f"{name_command('fetch', stamp[0] if stamp else 'STAMP')}",
                 code=Refusal.ENCRYPTED,
             )
         if self.archive and self.shown != self.folder:
             return NotAllowed(
-                f"{path} is an archive in an archive, and is not read.",
-                "Unpack the outer one, and name its folder.",
+                f"{path} is an archive inside an archive, and is not read.",
+                "Unpack the outer one, and specify its directory.",
                 code=Refusal.OVER_LIMIT,
             )
         return None
 
 
 def find(what: str, folders: Callable[[], Folders]) -> list[Found]:
-    """The backups at the path ``what``, or those with that stamp in ``folders()``. Archives are not opened.
+    """Return the backups at the path ``reference``, or those with that stamp in ``get_directories()``.
 
-    Raises ConfigError if there is none, NotAllowed (encrypted, too many folders), LocalFault.
+    Archives are not opened. Raises ConfigError if there is no backup, NotAllowed if it is encrypted or there
+    are too many directories, and LocalFault.
     """
-    with faults(f"{clean(what)} cannot be looked at"):
+    with faults(f"{clean(what)} cannot be accessed"):
         try:
             path = Path(what).expanduser()
         except RuntimeError as exc:
-            raise ConfigError(f"{clean(what)}: nobody of that name has a home on this machine.") from exc
+            raise ConfigError(f"{clean(what)}: that user has no home directory on this machine.") from exc
         with suppress(FileNotFoundError, NotADirectoryError, ValueError):
-            path.stat()  # from Python 3.14 on, is_file() calls what it may not look at missing
+            # Raise any permission error. Since Python 3.14, is_file() reports an inaccessible path as
+            # missing.
+            path.stat()
         if path.is_file() and path.name.endswith(SUFFIX):
             raise ConfigError(
                 f"{clean(what)} is the manifest of a backup, not one of its files.",
-                "Name the snapshot, or the folder.",
+                "Specify the snapshot or the directory.",
             )
         found: list[Found] = []
         if path.is_file():
@@ -121,14 +127,14 @@ def find(what: str, folders: Callable[[], Folders]) -> list[Found]:
         elif STAMP.fullmatch(what):
             found = _find_stamp(what, folders())
     if readable := [each for each in found if not each.refusal]:
-        return readable if STAMP.fullmatch(what) else found  # of a stamp any copy will do
+        return readable if STAMP.fullmatch(what) else found  # for a stamp, any copy will do
     if found and (refusal := found[0].refusal):
         raise refusal
     if STAMP.fullmatch(what):
         raise ConfigError(
             f"The files of {what} are not on this machine.",
-            f"Where {name_command('backups')} lists it in a store, {name_command('fetch', what)} copies and "
-            "verifies it; on a host, b in its details in the dashboard does.",
+            f"{name_command('backups')} shows where it is. If it is on a host, press b in its details in the "
+            f"dashboard. If it is in a store, copy and verify it with {name_command('fetch', what)}",
         )
     raise none_in(what)
 
@@ -145,16 +151,18 @@ def _find_stamp(stamp: str, folders: Folders) -> list[Found]:
 
 def none_in(what: str) -> ConfigError:
     return ConfigError(
-        f"{clean(what) or 'An empty name'} is no file, no folder with a backup, and no backup on this "
+        f"{clean(what) or 'An empty name'} is not a file, a directory with a backup, or a backup on this "
         "machine.",
-        "Name a snapshot file, the folder of a backup, or its time stamp as "
-        f"{name_command('backups')} shows it.",
+        f"Specify a snapshot file, the directory of a backup, or a time stamp from {name_command('backups')}",
     )
 
 
 @contextmanager
 def open_archive(found: Found) -> Iterator[list[Found]]:
-    """The backups in an archive, which may be none; anything else as it is. Raises as ``archive.unpack``."""
+    """Yield the backups in an archive, possibly none. A match that is no archive is yielded as it is.
+
+    Raises the errors of ``archive.unpack_archive``.
+    """
     if not found.archive:
         yield [found]
         return
@@ -168,12 +176,16 @@ def open_archive(found: Found) -> Iterator[list[Found]]:
 
 @contextmanager
 def open_backup(what: str, folders: Callable[[], Folders]) -> Iterator[tuple[Found, Path]]:
-    """The one backup that ``what`` names, and its snapshot. Raises as ``find`` and ``open_archive``."""
+    """Yield the single backup that ``reference`` identifies, and the path of its snapshot.
+
+    Raises the errors of ``find_local_backups`` and ``open_archive``.
+    """
     named = find(what, folders)
     with ExitStack() as archives:
         found = [
             (each, each.snapshot)
-            for one in (named[:1] if STAMP.fullmatch(what) else named)  # of a stamp any copy will do
+            # For a stamp, any copy will do
+            for one in (named[:1] if STAMP.fullmatch(what) else named)
             for each in archives.enter_context(open_archive(one))
             if each.snapshot
         ]
@@ -182,7 +194,7 @@ def open_backup(what: str, folders: Callable[[], Folders]) -> Iterator[tuple[Fou
         if len(found) > 1:
             raise NotAllowed(
                 f"{clean(what)} holds {len(found)} backups.",
-                "Name the snapshot of one; unpack an archive for that.",
+                "Specify the snapshot of one of them. If they are in an archive, unpack it first.",
                 code=Refusal.SEVERAL_BACKUPS,
             )
         if refusal := found[0][0].refusal:
@@ -203,7 +215,7 @@ def _is_paired(name: str) -> bool:
 
 
 def _search(top: Path) -> list[Found]:
-    """Backups in ``top`` and below it, except in hidden and linked folders."""
+    """Return the backups in and below ``top``, skipping hidden and symlinked directories."""
 
     def fail(error: OSError) -> None:
         raise error
@@ -213,8 +225,8 @@ def _search(top: Path) -> list[Found]:
         folder = Path(place)
         if count > MOST or len(folder.parts) - len(top.parts) > DEEPEST:
             raise NotAllowed(
-                f"{top} has more than {grouped(MOST)} folders, or {DEEPEST} levels of them.",
-                "Name one nearer to the backups.",
+                f"{top} has more than {grouped(MOST)} directories, or more than {DEEPEST} levels.",
+                "Specify a directory closer to the backups.",
                 code=Refusal.OVER_LIMIT,
             )
         found += _list(folder, [*names, *filter(stamp_of, below)])
@@ -223,7 +235,7 @@ def _search(top: Path) -> list[Found]:
 
 
 def _list(folder: Path, names: Iterable[str]) -> list[Found]:
-    """The backups among ``names``, and other files that may be or hold one."""
+    """Return the backups among ``names``, and other files that may be or contain a backup."""
     whole = sorted(name for name in names if not (name.startswith(".") or name.endswith(PART)))
     sets = join(FoundFile("", str(folder), name, 0, 0.0) for name in whole)
     decrypted = {name + AGE for name in whole}

@@ -1,4 +1,4 @@
-"""Checks the configured address and CA of a store's server."""
+"""Check the configured address and CA of a store's server."""
 
 from __future__ import annotations
 
@@ -10,10 +10,9 @@ from etcdtui.text import clean
 
 
 def check_address(name: str, url: str, what: str, like: str, *, plain: bool) -> None:
-    """Raises ConfigError unless ``url`` is a valid address of ``what``, in the form of
-    ``like``, and encrypted or ``plain``.
+    """Raise ConfigError unless ``url`` is valid and uses TLS, or ``plain`` allows it not to.
 
-    A password in the URL is not repeated.
+    ``kind`` and ``example`` appear in the message. A password in the URL never does.
     """
     shown, wrong = "its address", True
     try:
@@ -25,7 +24,8 @@ def check_address(name: str, url: str, what: str, like: str, *, plain: bool) -> 
         pass  # an unclosed bracket, or an invalid port
     if wrong:
         raise ConfigError(
-            f"{name}: {clean(shown, 300)} is no {what}.", f"Write it as {like}, without user and password."
+            f"{name}: {clean(shown, 300)} is not a valid {what}.",
+            f"Write it as {like}, without a user or password.",
         )
     if parts.scheme == "http" and not plain:
         raise ConfigError(
@@ -35,7 +35,7 @@ def check_address(name: str, url: str, what: str, like: str, *, plain: bool) -> 
 
 
 def host_of(url: str) -> str:
-    """Host name of the server; empty if ``url`` has none or is invalid."""
+    """Return the host name in ``url``, or an empty string if it has none or is invalid."""
     try:
         return urlsplit(url).hostname or ""
     except ValueError:
@@ -43,23 +43,21 @@ def host_of(url: str) -> str:
 
 
 def trusting(name: str, ca: str | None) -> ssl.SSLContext:
-    """TLS context that trusts the system's CAs and the one in the file ``ca``.
-
-    Raises ConfigError.
-    """
+    """Return a TLS context that trusts the system's CAs and those in the file ``ca``. Raises ConfigError."""
     context = ssl.create_default_context()
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 would refuse authorities that curl accepts
+    # Python 3.13 would reject CAs that curl accepts
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     if ca:
         try:
             context.load_verify_locations(ca)
         except ssl.SSLError as exc:
             raise ConfigError(
-                f"The authority {ca} of {name} cannot be used: the file holds no certificate.",
-                "It must hold certificates as PEM, which begin with -----BEGIN CERTIFICATE-----.",
+                f"The CA file {ca} of {name} cannot be used: it contains no certificate.",
+                "It must contain PEM certificates, which begin with -----BEGIN CERTIFICATE-----.",
             ) from exc
         except OSError as exc:
             raise ConfigError(
-                f"The authority {ca} of {name} cannot be read: {exc.strerror or exc}.",
-                "Check ca of the store.",
+                f"The CA file {ca} of {name} cannot be read: {exc.strerror or exc}.",
+                "Check the store's ca setting.",
             ) from exc
     return context

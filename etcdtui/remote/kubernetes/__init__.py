@@ -1,1 +1,1 @@
-"""The Kubernetes API as raw JSON, and the login of a kubeconfig."""
+"""Access to the Kubernetes API as raw JSON, with the credentials of a kubeconfig."""

@@ -1,4 +1,7 @@
-"""Client of the Kubernetes API, raw JSON. Imported on first use: everything else works without it."""
+"""A Kubernetes API client that works with raw JSON.
+
+It is imported on first use, because everything else works without it.
+"""
 
 from __future__ import annotations
 
@@ -31,18 +34,17 @@ from etcdtui.remote.kubernetes.tls import verify_as_oc
 from etcdtui.text import reason
 
 PAGE = 500
-"""Objects in one page of a list."""
+"""The number of objects in one page of a list."""
 
 MOST = 100_000
-"""Most objects in one list; a cluster has some thousand nodes at most."""
+"""The most objects to read from one list. A cluster has a few thousand nodes at most."""
 
 ANSWER_LIMIT = 64 * 1024 * 1024
-"""Most bytes read of one response."""
 
 READ, WRITE = (3.0, 10.0), (3.0, 20.0)
-"""Seconds to connect, and for the whole response: a write passes webhooks and the quorum."""
+"""Seconds to connect, and seconds for the whole response. A write also waits for webhooks and the quorum."""
 
-BRIEF_TRIES = 3  # attempts of a read before the one that gets all its time
+BRIEF_TRIES = 3  # with a short timeout, before one attempt with the full timeout
 BUSY_PAUSE = 0.7  # seconds
 
 MERGE = "application/merge-patch+json"
@@ -58,11 +60,11 @@ class WriteLog(Protocol):
 
 
 class Api:
-    """One API server, with the credentials of a kubeconfig. All methods may be called from any thread.
+    """A client for one API server, with the credentials of a kubeconfig. All methods are thread-safe.
 
-    Looks for configuration in this order: ``kubeconfig``, KUBECONFIG (a list), ~/.kube/config, the service
-    account of the pod it runs in. Nothing is read before ``load``. ``log`` records every write; ``read_only``
-    refuses them all.
+    The configuration is looked up in this order: ``kubeconfig``, KUBECONFIG (a list), ~/.kube/config, and the
+    service account of the pod that etcdtui runs in. Nothing is read before ``load``. ``log`` records every
+    write, and ``read_only`` refuses all of them.
     """
 
     def __init__(
@@ -85,7 +87,7 @@ class Api:
 
     @property
     def server(self) -> str:
-        """``host:port`` of the API server, for messages; empty before ``load``."""
+        """The ``host:port`` of the API server, for messages. It is empty before ``load``."""
         if self._client is None:
             return ""
         parts = urlsplit(self._client.configuration.host)
@@ -93,22 +95,22 @@ class Api:
 
     @property
     def settings(self) -> Any:
-        """The Kubernetes library's configuration, after ``load``: for connections other than requests."""
+        """The Kubernetes library's configuration, for opening WebSockets. Available after ``load``."""
         return self._client.configuration
 
     @property
     def namespace(self) -> str:
-        """The current namespace of the kubeconfig, or of the pod this runs in; empty if none is set."""
+        """The current namespace of the kubeconfig or of etcdtui's own pod, or empty if none is set."""
         return str(getattr(self._client.configuration, "namespace", ""))
 
     @property
     def source(self) -> str:
-        """The source of the credentials, for messages."""
+        """Where the credentials come from, for messages."""
         return self._source
 
     @property
     def authenticated(self) -> bool:
-        """Whether the server's identity is verified: it uses TLS with a valid certificate."""
+        """Whether the server's identity is verified by TLS with a valid certificate."""
         settings = self._client.configuration
         return bool(settings.verify_ssl) and str(settings.host).startswith("https:")
 
@@ -130,18 +132,19 @@ class Api:
             raise
         except (config.ConfigException, YAMLError, OSError, KeyError, TypeError, ValueError) as exc:
             which = self._kubeconfig or kube.found()
-            # raised by the parser, with messages that say nothing about the file
+            # The parser raises these, with messages that say nothing about the file.
             if isinstance(exc, KeyError | TypeError):
-                why = "it is not written as a kubeconfig is"
+                why = "it does not have the structure of a kubeconfig"
             else:
                 why = reason(exc)
             raise ConfigError(
                 f"The kubeconfig{f' {which}' if which else ''} cannot be used: {why}.",
-                "Check it with: kubectl config view.",
+                "Check it with: kubectl config view",
             ) from exc
         # urllib3 would retry three times, each with the full time limit.
         settings.retries = False
-        if not settings.verify_ssl:  # the user's own choice; a warning would be printed over the screen
+        # The user chose this, and a warning would garble the screen
+        if not settings.verify_ssl:
             disable_warnings(http.InsecureRequestWarning)
         fresh = client.ApiClient(configuration=settings)
         verify_as_oc(fresh.rest_client.pool_manager)
@@ -154,27 +157,31 @@ class Api:
     def get(
         self, path: str, query: Sequence[tuple[str, str]] = (), timeout: tuple[float, float] = READ
     ) -> dict[str, Any]:
-        """The object at ``path``. ``timeout`` is (connect, whole response) in seconds.
+        """Return the object at ``path``. ``timeout`` is (connect, whole response) in seconds.
 
-        Raises Unreachable (and its subclasses), TlsFailed, AuthFailed, Forbidden, NotFound, UnexpectedOutput.
+        Raises Unreachable and its subclasses, TlsFailed, AuthFailed, Forbidden, NotFound or UnexpectedOutput.
         """
         return self._request("GET", Request("get", path, timeout), query)
 
     def text(self, path: str, query: Sequence[tuple[str, str]], timeout: tuple[float, float] = READ) -> str:
-        """A response that is not JSON, such as a log. Raises as ``get``."""
+        """Return a response that is not JSON, such as a log. Raises the errors of ``get``."""
         body = self._body("GET", Request("get", path, timeout), query)
         return body.decode("utf-8", "replace")
 
     def review(
         self, path: str, body: Mapping[str, Any], timeout: tuple[float, float] = READ
     ) -> dict[str, Any]:
-        """Post a review (SelfSubjectAccessReview …), which the server
-        answers without storing it. As ``get``."""
+        """Post a review, such as a SelfSubjectAccessReview, which the server answers without storing it.
+
+        Raises the errors of ``get``.
+        """
         return self._request("POST", Request("get", path, timeout, body), (), "application/json")
 
     def watch(self, path: str, since: int, seconds: int) -> list[dict[str, Any]]:
-        """The events of a watch on the collection at ``path``, from revision ``since``, within ``seconds``; a
-        response 410 becomes the equivalent ERROR event. Raises as ``get``."""
+        """Watch the collection at ``path`` from revision ``since`` for ``seconds``, and return the events.
+
+        A 410 response is returned as the equivalent ERROR event. Raises the errors of ``get``.
+        """
         query = [("watch", "1"), ("resourceVersion", str(since)), ("timeoutSeconds", str(seconds))]
         request = Request("get", path, (READ[0], seconds + READ[0]))
         try:
@@ -186,17 +193,17 @@ class Api:
     def create(
         self, path: str, body: Mapping[str, Any], *, dry: bool = False, timeout: tuple[float, float] = WRITE
     ) -> dict[str, Any]:
-        """Create an object in the collection at ``path``; returns it. ``dry``: server-side dry run.
+        """Create an object in the collection at ``path`` and return it. A dry run is server-side.
 
-        Raises as ``get``; AlreadyExists, Conflict and Invalid; WriteUnconfirmed when it was sent and the
-        response is lost; NotAllowed when read-only. The other writes raise the same.
+        Like every write, this raises the errors of ``get``, AlreadyExists, Conflict and Invalid. It raises
+        WriteUnconfirmed if the request was sent but the response was lost, and NotAllowed in read-only mode.
         """
         return self._write("POST", Request("create", path, timeout, body, dry))
 
     def patch(
         self, path: str, body: Mapping[str, Any], *, dry: bool = False, timeout: tuple[float, float] = WRITE
     ) -> dict[str, Any]:
-        """Merge ``body`` (RFC 7386: null removes) into the object; returns the result."""
+        """Merge ``body`` into the object (RFC 7386, so null removes a field) and return the result."""
         return self._write("PATCH", Request("patch", path, timeout, body, dry), MERGE)
 
     def put(
@@ -216,8 +223,11 @@ class Api:
         dry: bool = False,
         timeout: tuple[float, float] = WRITE,
     ) -> dict[str, Any]:
-        """Delete the object; finalizers may delay it. ``body`` holds DeleteOptions: with
-        ``preconditions.uid`` a new object of the same name is kept, which is a Conflict."""
+        """Delete the object, which finalizers may delay.
+
+        ``body`` holds DeleteOptions. With ``preconditions.uid``, a newer object of the same name is kept and
+        Conflict is raised.
+        """
         options = {"kind": "DeleteOptions", "apiVersion": "v1", **body} if body else None
         if options and dry:
             # With a body the server ignores the query, and would delete for real.
@@ -227,7 +237,7 @@ class Api:
     def get_list(
         self, path: str, query: Sequence[tuple[str, str]] = (), timeout: tuple[float, float] = READ
     ) -> list[dict[str, Any]]:
-        """All items of the list at ``path``, across pages; ``timeout`` applies to each. Raises as ``get``."""
+        """Return all items of the list at ``path``. ``timeout`` applies to each page. Raises like ``get``."""
         for _ in range(2):
             items: list[dict[str, Any]] = []
             more, pages = "", 0
@@ -244,18 +254,18 @@ class Api:
                 pages += 1
                 if pages > MOST // PAGE:
                     raise UnexpectedOutput(
-                        f"The API {self.server} lists more than {MOST} objects at {path}: no more are read."
+                        f"The API {self.server} lists more than {MOST} objects at {path}, too many to read."
                     )
                 metadata = answer.get("metadata")
                 more = str(metadata.get("continue") or "") if isinstance(metadata, dict) else ""
                 if not more:
                     return items
-        raise Unreachable(f"The API {self.server} could not finish the list {path}: it changes too fast.")
+        raise Unreachable(f"The API {self.server} could not finish listing {path}: it is changing too fast.")
 
     def close(self) -> None:
-        """Refuse further calls; a request under way ends with its own time limit, a login program at once.
+        """Refuse further calls and stop a running login program. A request in flight runs until its timeout.
 
-        Safe from any thread, and twice.
+        It is safe to call this twice, and from any thread.
         """
         self._closed = True
         self._program.close()
@@ -267,7 +277,7 @@ class Api:
     def _write(self, method: str, request: Request, media: str = "application/json") -> dict[str, Any]:
         if self._read_only:
             raise NotAllowed(
-                f"The cluster of the API {self.server} is opened read-only: {request.doing} is refused.",
+                f"The connection to the API {self.server} is read-only, so etcdtui will not {request.doing}.",
                 "Nothing was written.",
                 code=Refusal.READ_ONLY,
             )
@@ -296,16 +306,21 @@ class Api:
         if self._closed:
             raise Unreachable(f"The connection to the API {self.server} was closed.")
         ask = partial(self._ask, method, query=query, media=media)
-        status, body = (
-            ask(request) if request.writes or request.timeout != READ else self._persist(ask, request)
-        )
+        if request.writes or request.timeout != READ:
+            status, body = ask(request)
+        else:
+            status, body = self._persist(ask, request)
         if not 200 <= status <= 299:
             raise words.refusal(self.server, self._source, request, status, body)
         return body
 
     def _persist(self, ask: Callable[[Request], tuple[int, bytes]], request: Request) -> tuple[int, bytes]:
-        """Read again where that helps: an API server passes every third request to a frozen member of etcd,
-        where it hangs, and answers the first list of a kind with 429. One that is only slow gets its time."""
+        """Send a read with short timeouts first, then once with the full timeout for a server that is just
+        slow.
+
+        Retrying helps in two cases. An API server passes every third request to a frozen etcd member, where
+        it hangs. It also answers the first list of a kind with 429.
+        """
 
         def measure(seconds: float) -> tuple[int, bytes]:
             began = time.monotonic()
@@ -326,9 +341,9 @@ class Api:
         try:
             answer = json.loads(body)
         except ValueError as exc:
-            raise words.unreadable(self.server, request, "something that is no JSON", body) from exc
+            raise words.unreadable(self.server, request, "something that is not JSON", body) from exc
         if not isinstance(answer, dict):
-            raise words.unreadable(self.server, request, "no object", body)
+            raise words.unreadable(self.server, request, "JSON that is not an object", body)
         return answer
 
     def _ask(
@@ -339,9 +354,9 @@ class Api:
         with self._lock:
             api = self._client
         body = bytearray()
-        headers = {"Accept": _choose_format(method, request.path)} | (
-            {"Content-Type": media} if media else {}
-        )
+        headers = {"Accept": _choose_format(method, request.path)}
+        if media:
+            headers["Content-Type"] = media
         try:
             prepared = api.param_serialize(
                 method,
@@ -365,11 +380,16 @@ class Api:
                     if time.monotonic() > deadline:
                         raise self._endless(request)
                     if len(body) > ANSWER_LIMIT:
-                        raise UnexpectedOutput(f"The API {self.server} answers {request.path} without end.")
+                        raise UnexpectedOutput(
+                            f"The response of the API {self.server} to {request.path} is too large."
+                        )
                 return int(response.status), bytes(body)
             finally:
-                # A connection with an unread rest must not be reused: the next request would read it.
-                response.release_conn() if response.closed else response.close()
+                # A connection with unread data must not be reused, or the next request would read that data.
+                if response.closed:
+                    response.release_conn()
+                else:
+                    response.close()
         except EtcdTuiError:
             raise
         except (http.HTTPError, client.ApiException, OSError, ValueError) as exc:
@@ -382,8 +402,10 @@ class Api:
 
 
 def _sent(request: Request, send: Callable[[], Any]) -> Any:
-    """The response. A read is repeated once if its connection was reset: the server may have ended an idle
-    one, or its virtual IP has moved to another server, which does not know the connection."""
+    """Call ``send`` and return the response. A read is repeated once if its connection was reset.
+
+    The server may have closed an idle connection, or its virtual IP may have moved to another server.
+    """
     try:
         return send()
     except http.ProtocolError as exc:
@@ -393,7 +415,7 @@ def _sent(request: Request, send: Callable[[], Any]) -> Any:
 
 
 def _choose_format(method: str, path: str) -> str:
-    """Of a secret with etcd's keys only the metadata is fetched: the keys stay in the cluster."""
+    """Return the Accept header. For secrets, request only metadata, so etcd's keys stay in the cluster."""
     if method == "GET" and path.startswith(f"{SECRETS}/"):
         return "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
     return "application/json, */*"

@@ -1,4 +1,4 @@
-"""Lifecycle of a debug pod on a node: created on demand, kept alive while in use, then deleted."""
+"""The lifecycle of a debug pod on a node: created on demand, kept alive while in use, then deleted."""
 
 from __future__ import annotations
 
@@ -34,23 +34,23 @@ if TYPE_CHECKING:
 
     from etcdtui.remote.kubernetes.api import Api
 
-START = 60.0  # seconds for the pod to run: its image is already on the node
-PULSE = 60.0  # seconds between two heartbeats
+START = 60.0  # seconds; the pod's image is already on the node
+PULSE = 60.0  # seconds
 LOOK = 0.3
 TRIES = 3
 
 _LEFT: set[str] = set()
-"""Pods of this process that were kept because a job runs in them."""
+"""Pods that this process did not delete because a job is running in them."""
 
 
 def lacking(api: Api, namespace: str) -> list[str]:
-    """The permissions for a debug pod in ``namespace`` that this login lacks, as ``create pods/exec``."""
+    """Return the permissions that this login lacks for a debug pod, such as ``create pods/exec``."""
     asked = pods.reviews(namespace).items()
     return [right for right, body in asked if not is_granted(api.review(REVIEWS, body))]
 
 
 class DebugPod:
-    """The debug pod on ``node``, which messages call ``host``. Safe from any thread."""
+    """The debug pod on ``node``, which is called ``host`` in messages. It is thread-safe."""
 
     def __init__(self, host: str, node: str, jobs: str, api: Callable[[], Api]) -> None:
         self._host, self._node, self._jobs, self._api = host, node, jobs, api
@@ -66,12 +66,15 @@ class DebugPod:
         return self._runner is not None
 
     def runner(self) -> PodRunner:
-        """A runner for commands in the pod, which is created if necessary. Raises Forbidden, naming the
-        missing permission or the policy, Unreachable (also after ``remove``), and as ``Api.create``."""
+        """Return a runner for commands in the pod, creating the pod if necessary.
+
+        Raises Forbidden, which names the missing permission or the policy, Unreachable (also after
+        ``remove``), and the errors of ``ApiClient.create``.
+        """
         with self._lock:
             if self._closed.is_set():
-                # A command that began before may have found its pod gone, and asks for another.
-                raise Unreachable(f"Nothing was asked of {self._host}: etcdtui let go of its debug pod.")
+                # A command that started earlier may have found its pod gone and be requesting another.
+                raise Unreachable(f"Nothing was run on {self._host}: etcdtui has released its debug pod.")
             if self._runner is None:
                 self._abandoned = self._list_abandoned()
                 namespace, name = self._make()
@@ -87,16 +90,16 @@ class DebugPod:
             return self._runner
 
     def forget(self, runner: PodRunner) -> None:
-        """Forget the pod of ``runner``, which no longer exists: the next call creates another."""
+        """Forget the pod of ``runner``, which no longer exists, so that the next call creates another."""
         with self._lock:
             if self._runner is runner:  # else another thread has replaced it already
                 self._let_go()
 
     def remove(self) -> None:
-        """Delete the pod and the abandoned ones, unless a job runs on the host, which might end with them.
-        Then they end after the job.
+        """Delete this pod and the abandoned ones, unless a job is running on the host.
 
-        Raises as ``Api.delete``, but not if a pod is already gone.
+        Deleting them could kill the job, so in that case they exit by themselves after it. Raises the errors
+        of ``ApiClient.delete``, except for a pod that is already gone.
         """
         with self._lock:
             self._closed.set()
@@ -111,7 +114,7 @@ class DebugPod:
             self._delete(pod)
 
     def close(self) -> None:
-        """Release the pod, or stop waiting for it. It ends by itself; the next start deletes leftovers."""
+        """Release the pod, or stop waiting for it. It exits by itself, and the next start cleans up."""
         self._closed.set()
         with self._lock:
             self._let_go()
@@ -123,7 +126,10 @@ class DebugPod:
             runner.close()
 
     def _list_abandoned(self) -> list[str]:
-        """Pods that earlier runs left on this node. None is reused: any start of etcdtui may sweep it."""
+        """List the pods that earlier runs left on this node.
+
+        They are never reused, because any etcdtui that starts may delete them.
+        """
         api, found = self._api(), []
         for namespace in pods.namespaces(api.namespace):
             for pod in ours(api, namespace):
@@ -153,17 +159,18 @@ class DebugPod:
                 refused.append(exc.message.rstrip("."))
                 continue
             if unmet := pods.find_unmet_selectors(admitted, node):
-                refused.append(f"namespace {namespace} admits pods only on nodes with {clean(listed(unmet))}")
+                selectors = clean(listed(unmet))
+                refused.append(f"namespace {namespace} admits pods only on nodes with {selectors}")
                 continue
             self._create(api, namespace, body)
             return namespace, str(body["metadata"]["name"])
         raise Forbidden(
-            f"No debug pod may be made on {self._host}: {'; '.join(refused)}.",
-            "An administrator has these rights; default usually admits privileged pods. Or make SSH work.",
+            f"Not allowed to create a debug pod on {self._host}: {'; '.join(refused)}.",
+            "Log in as an administrator (the default namespace usually admits privileged pods), or use SSH.",
         )
 
     def _create(self, api: Api, namespace: str, body: dict[str, Any], *, dry: bool = False) -> dict[str, Any]:
-        """Repeated while it is unconfirmed: its name lets the pod be made only once."""
+        """Create the pod, retrying while the write is unconfirmed. Its name prevents duplicates."""
         for _ in range(TRIES):
             try:
                 return api.create(pods.pods(namespace), body, dry=dry)
@@ -171,11 +178,12 @@ class DebugPod:
                 return body
             except WriteUnconfirmed as exc:
                 failure = exc
+        if isinstance(failure, DatabaseFull):
+            hint = f"Free space in etcd first: {name_command('fix', self._node)}"
+        else:
+            hint = "Try again, or use SSH."
         raise Unreachable(
-            f"Cannot make a debug pod on {self._host}: the API {failure.reason}.",
-            f"Free space in etcd first: {name_command('fix', self._node)}"
-            if isinstance(failure, DatabaseFull)
-            else "Try again, or use SSH.",
+            f"Cannot create a debug pod on {self._host}: the API {failure.reason}.", hint
         ) from failure
 
     def _delete(self, path: str) -> None:
@@ -195,7 +203,7 @@ class DebugPod:
             raise
 
     def _wait(self) -> None:
-        """Wait until the pod runs. Raises Unreachable if it does not."""
+        """Wait until the pod is running. Raises Unreachable if it does not start."""
         api, end = self._api(), time.monotonic() + START
         while True:
             lost: Unreachable | None = None
@@ -211,14 +219,14 @@ class DebugPod:
                 break
             if self._closed.wait(LOOK):
                 raise Unreachable(
-                    f"The debug pod on {self._host} was not awaited: etcdtui let go of that host."
+                    f"etcdtui stopped waiting for the debug pod on {self._host}: the connection was closed."
                 )
         with suppress(EtcdTuiError):
             api.delete(self._path, {"gracePeriodSeconds": 0})
         if lost is not None:
             raise lost
         if why:
-            raise Unreachable(f"The debug pod on {self._host} does not run: {clean(why, 300)}.")
+            raise Unreachable(f"The debug pod on {self._host} is not running: {clean(why, 300)}.")
         raise TimedOut(
             f"The debug pod on {self._host} did not start within {START:g} s.",
             "Check the machine and its kubelet, over SSH or its console.",
@@ -226,7 +234,7 @@ class DebugPod:
 
 
 def _live(runner: PodRunner, over: threading.Event) -> None:
-    """Send heartbeats, without which the pod ends."""
+    """Send heartbeats until ``stop`` is set. Without them, the pod exits."""
     while not over.wait(PULSE):
         with suppress(EtcdTuiError):
             runner.run(("touch", pods.ALIVE), timeout=SHORT)

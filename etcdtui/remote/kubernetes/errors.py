@@ -1,6 +1,6 @@
-"""Conversion of API and connection errors into ours. Pure.
+"""Convert API and connection errors into etcdtui's errors. This module does no I/O.
 
-For a write, each error also says whether it was done, was not done, or is unconfirmed.
+For a write, each error also says whether it was applied, was not applied, or is unconfirmed.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ _LACKING = re.compile(
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """One request. ``timeout`` is (connect, whole response) in seconds; ``dry``: server-side dry run."""
+    """An API request. ``timeout`` is (connect, whole response) in seconds. A dry run is server-side."""
 
     verb: oc.Verb
     path: str
@@ -62,7 +62,7 @@ class Request:
 
     @property
     def doing(self) -> str:
-        """The request in words, for messages: ``patch etcd/cluster``."""
+        """The request as a verb phrase for messages, such as ``patch etcd/cluster``."""
         if not self.writes:
             return f"get {self.path}"
         if oc.target(self.path).part == "approval":
@@ -75,7 +75,7 @@ class Expired(Unreachable):
 
 
 def unsure(server: str, request: Request, said: str) -> WriteUnconfirmed:
-    """The error for a write whose response is lost."""
+    """Return the error for a write whose response was lost."""
     if "database space exceeded" in said:  # etcd's error, which the API passes on without a code
         return DatabaseFull(
             f"The API {server} was asked to {request.doing}, but etcd is full.",
@@ -83,29 +83,30 @@ def unsure(server: str, request: Request, said: str) -> WriteUnconfirmed:
             reason=said,
         )
     return WriteUnconfirmed(
-        f"The API {server} was asked to {request.doing}, and {said}. Whether it was done is not known.",
-        "It is read back before it is tried again.",
+        f"The API {server} was asked to {request.doing}, and {said}. It is unknown whether this took effect.",
+        "etcdtui checks the current state before it tries again.",
         reason=said,
     )
 
 
 def unreachable(server: str, request: Request, exc: Exception, proxy: str | None = None) -> EtcdTuiError:
-    """The error for a request that failed in transit. ``proxy`` is the URL of its proxy."""
+    """Return the error for a request that failed in transit. ``proxy`` is the URL of its proxy."""
     error = _unreachable(server, request, exc)
     if proxy:
         place = urlsplit(proxy)
         where = f"{place.hostname}:{place.port}" if place.port else str(place.hostname)
         cause = _innermost(exc)
         if isinstance(cause, ConnectionRefusedError | socket.gaierror):
-            why = "nothing listens there" if isinstance(cause, ConnectionRefusedError) else _reason(cause)
+            refused = isinstance(cause, ConnectionRefusedError)
+            why = "nothing is listening there" if refused else _reason(cause)
             nothing = " Nothing was written." if request.writes else ""
             return type(error)(
                 f"The proxy {where} to the API {server} cannot be reached: {why}.{nothing}",
                 "Start it (ssh -D, a VPN), or correct proxy-url in the kubeconfig or HTTPS_PROXY.",
             )
         if " 407 " in str(cause):
-            error.hint = "It wants a login: USER:PASSWORD@ before its name in proxy-url or HTTPS_PROXY."
-        error.hint = f"{error.hint} It is asked through the proxy {where}.".strip()
+            error.hint = "The proxy requires a login. Add USER:PASSWORD@ to proxy-url or HTTPS_PROXY."
+        error.hint = f"{error.hint} The connection goes through the proxy {where}.".strip()
     return error
 
 
@@ -116,15 +117,17 @@ def _unreachable(server: str, request: Request, exc: Exception) -> EtcdTuiError:
     nothing = " Nothing was written." if request.writes else ""
     connect, whole = request.timeout
     if isinstance(exc, http.NameResolutionError):
-        return NameUnknown(f"{name} has a name without an address.{nothing}", "Check the kubeconfig and DNS.")
+        return NameUnknown(
+            f"{name} has a host name that does not resolve.{nothing}", "Check the kubeconfig and DNS."
+        )
     if isinstance(cause, ConnectionRefusedError):
         return ConnectionRefused(
-            f"{name} refuses the connection: nothing listens there.{nothing}", "Is the API server up?"
+            f"{name} refuses the connection: nothing is listening there.{nothing}", "Is the API server up?"
         )
     if isinstance(exc, http.ConnectTimeoutError) and not isinstance(exc, http.NewConnectionError):
         return TimedOut(
             f"{name} does not answer: no connection within {connect:g} s.{nothing}",
-            "The host may be down, or a firewall drops the packets.",
+            "The host may be down, or a firewall may be dropping the packets.",
         )
     if isinstance(exc, http.ReadTimeoutError):
         if sent:
@@ -142,19 +145,18 @@ def _unreachable(server: str, request: Request, exc: Exception) -> EtcdTuiError:
         if sent:
             return unsure(server, request, f"the connection broke: {why}")
         ours = "PEM" in str(exc) or "MISMATCH]" in str(exc) or "alert" in str(exc)
-        return TlsFailed(
-            f"{name} and we do not agree on TLS: {why}.{nothing}",
-            "Look at the client certificate and key of the kubeconfig."
-            if ours
-            else "Does certificate-authority-data of the kubeconfig belong to this cluster?",
-        )
+        if ours:
+            hint = "Check the client certificate and key in the kubeconfig."
+        else:
+            hint = "Check that certificate-authority-data in the kubeconfig belongs to this cluster."
+        return TlsFailed(f"The TLS handshake with the API {server} failed: {why}.{nothing}", hint)
     if sent:
         return unsure(server, request, f"the connection broke: {_reason(cause)}")
     return Unreachable(f"{name} cannot be reached: {_reason(cause)}.{nothing}")
 
 
 def refusal(server: str, source: str, request: Request, status: int, body: bytes) -> EtcdTuiError:
-    """The error for an unsuccessful status. ``source`` is the source of the credentials."""
+    """Return the error for an unsuccessful HTTP status."""
     reason, path = message(body), request.path
     if request.verb == "create" and request.body:
         reason = redact(reason, request.body)
@@ -162,7 +164,7 @@ def refusal(server: str, source: str, request: Request, status: int, body: bytes
         nothing = " Nothing was written." if request.writes else ""
         return AuthFailed(
             f"The API {server} does not accept the credentials of {source}: {reason}.{nothing}",
-            "Log in again: oc login.",
+            "Log in again: oc login",
         )
     if status == 403:
         return _forbidden(server, request, reason)
@@ -173,56 +175,58 @@ def refusal(server: str, source: str, request: Request, status: int, body: bytes
         return _no_read(server, path, status, reason)
     if status == 409 and _status_reason(body) == "AlreadyExists":
         return AlreadyExists(
-            f"The API {server} did not {request.doing}: {reason}.", "Look at what is there, and whose it is."
+            f"The API {server} did not {request.doing}: {reason}.",
+            "Check the existing object and who owns it.",
         )
     if status == 409:
         return Conflict(
-            f"The API {server} did not {request.doing}, for it is not what it was: {reason}.",
-            "Another client changed it meanwhile. Check it again, then decide.",
+            f"The API {server} did not {request.doing}, because the object has changed: {reason}.",
+            "Another client changed it in the meantime. Check it again before you retry.",
         )
     if status == 429:
         return Unreachable(f"The API {server} is too busy to {request.doing}: {reason}. Nothing was written.")
     if status >= 500:
-        return unsure(server, request, f"answers with error {status}: {reason}")
+        return unsure(server, request, f"answered with error {status}: {reason}")
     return Invalid(f"The API {server} refuses to {request.doing}: {reason}.", "Nothing was written.")
 
 
 def unreadable(server: str, request: Request, what: str, body: bytes) -> UnexpectedOutput:
-    """The error for a successful response with an unreadable body."""
-    done = " By its status it was done." if request.writes else ""
-    asked = f"to {request.doing} " if request.writes else f"{request.path} "
+    """Return the error for a successful response with an unreadable body."""
+    done = " According to the status code, the request succeeded." if request.writes else ""
+    asked = f"the request to {request.doing} " if request.writes else f"{request.path} "
     return UnexpectedOutput(f"The API {server} answered {asked}with {what}: {body[:80]!r}.{done}")
 
 
 def _no_read(server: str, path: str, status: int, said: str) -> EtcdTuiError:
     if status == 410:
-        return Expired(f"The API {server} forgot the rest of the list {path}.")
+        return Expired(f"The list {path} expired on the API {server} before it was fully read.")
     if status >= 500 or status == 429:
         return Unreachable(
             f"The API {server} answers {path} with error {status}: {said}.",
-            "It runs but is unhealthy; etcd behind it may be the cause.",
+            "The API server is running but unhealthy. etcd may be the cause.",
         )
     return UnexpectedOutput(f"The API {server} answers {path} with status {status}: {said}.")
 
 
 def _forbidden(server: str, request: Request, reason: str) -> Forbidden:
-    """Forbidden, with the missing permission as ``oc auth can-i`` takes it, if the API names it."""
+    """Return Forbidden, with the missing permission in ``oc auth can-i`` form if the API names it."""
     match = _LACKING.search(reason)
     if match is None:
-        return Forbidden(f"The API {server} does not let us {request.doing}: {reason}.")
+        return Forbidden(f"The API {server} denied the request to {request.doing}: {reason}.")
     what = match["resource"] + (f".{match['group']}" if match["group"] else "")
     where = f" in namespace {match['namespace']}" if match["namespace"] else ""
     asked = f" -n {match['namespace']}" if match["namespace"] else ""
+    permission = f"{match['verb']} {what}{asked}"
     return Forbidden(
-        f"The API {server} does not let us {request.doing}: {match['user']} lacks the right to "
+        f"The API {server} denied the request to {request.doing}: {match['user']} lacks permission to "
         f"{match['verb']} {what}{where}.",
-        f"Ask an administrator for the right “{match['verb']} {what}{asked}”, or log in as another user.",
-        right=f"{match['verb']} {what}{asked}",
+        f"Ask an administrator for the permission “{permission}”, or log in as another user.",
+        right=permission,
     )
 
 
 def _never_arrived(exc: Exception, said: BaseException) -> bool:
-    """Whether the connection was never established, so that the server cannot have read the request."""
+    """Return whether no connection was established, so that the server cannot have read the request."""
     before = (http.ConnectTimeoutError, http.NewConnectionError, http.NameResolutionError, http.ProxyError)
     if isinstance(exc, before) or isinstance(said, ConnectionRefusedError):
         return True
@@ -230,7 +234,7 @@ def _never_arrived(exc: Exception, said: BaseException) -> bool:
 
 
 def _reason(exc: object) -> str:
-    """The error text without the library's additions: the kind in brackets, the line of C code."""
+    """Return the error text without the SSL library's error code and C source line."""
     words = str(exc).strip().splitlines()
     said = re.sub(r"\s*\(_ssl\.c:\d+\)|\[SSL(: \w+)?\]\s*", "", words[-1] if words else type(exc).__name__)
     return said.strip().rstrip(".")
@@ -243,11 +247,11 @@ def _innermost(exc: BaseException) -> BaseException:
 
 
 def message(body: bytes) -> str:
-    """The message of a Status object, or the beginning of any other body."""
+    """Return the message of a Status object, or the beginning of any other body."""
     message = _status_object(body).get("message")
     if isinstance(message, str):
         return message.strip().rstrip(".")
-    return body[:120].decode("utf-8", "replace").strip() or "without a word"
+    return body[:120].decode("utf-8", "replace").strip() or "no reason given"
 
 
 def _status_reason(body: bytes) -> str:

@@ -1,4 +1,4 @@
-"""A command in a container over ``pods/exec``, with the streams of ``remote.runner``."""
+"""Run a command in a container over ``pods/exec``, with the stream interface of ``remote.runner``."""
 
 from __future__ import annotations
 
@@ -29,8 +29,8 @@ if TYPE_CHECKING:
     from etcdtui.remote.kubernetes.api import Api
 
 _STDIN, _STDOUT, _STDERR, _STATUS = b"\x00", 1, 2, 3
-PIECE = 32 * 1024  # bytes of one message to standard input
-# seconds without traffic until a ping is sent: load balancers close connections after 30 idle seconds
+PIECE = 32 * 1024  # per WebSocket message
+# Seconds without traffic before a ping is sent. Load balancers close connections after 30 idle seconds.
 QUIET = 10.0
 # The API server gives no code for these causes, only the text of its own client or of the kubelet.
 _NO_KUBELET = re.compile(r"dialing backend|error sending request")
@@ -56,7 +56,10 @@ class Container:
 
 
 def start(api: Api, container: Container, argv: Sequence[str], deadline: float) -> Exec:
-    """Ask for ``argv``; ``Exec.await_start`` tells when it runs. Raises as ``Api.get``, and PodMissing."""
+    """Request that ``argv`` runs in the container. Use ``wait_until_started`` to learn when it does.
+
+    Raises PodMissing and the errors of ``ApiClient.get``.
+    """
     seconds = max(0.1, deadline - time.monotonic())
     query = [("container", container.name), *(("command", word) for word in argv)]
     query += [(name, "true") for name in ("stdin", "stdout", "stderr")]
@@ -91,16 +94,16 @@ def _explain_failed_start(container: Container, reason: str) -> Unreachable:
     said = clean(short.strip(), 200).rstrip(".") or "no reason given"
     if _KUBELET_TLS.search(short):
         return Unreachable(
-            f"TLS between the API and the kubelet of {container.host} fails: {said}.",
-            "Look for pending CSRs of that node: oc get csr",
+            f"TLS between the API and the kubelet of {container.host} is failing: {said}.",
+            "Check for pending CSRs of that node: oc get csr",
         )
     if _NO_KUBELET.search(reason):
         return KubeletSilent(
-            f"The API does not reach {container.host}: its kubelet does not answer ({said}).",
+            f"The API cannot reach {container.host}: its kubelet does not answer ({said}).",
             "Check the machine and its kubelet, over SSH or its console.",
         )
     failure = PodMissing if _NO_CONTAINER.search(reason) else Unreachable
-    return failure(f"The API starts no command on {container.host}: {said}.")
+    return failure(f"The API cannot start a command on {container.host}: {said}.")
 
 
 class Exec:
@@ -136,9 +139,9 @@ class Exec:
         )
 
     def take(self, deadline: float) -> tuple[bytes, bytes] | None:
-        """New bytes of standard output and error; None at the deadline.
+        """Return new bytes of standard output and standard error, or None at the deadline.
 
-        Both are empty after the command's end. Raises Dropped if the connection ended first.
+        Both are empty once the command has exited. Raises Dropped if the connection closed before that.
         """
         with self._reading:
             early, self._early = self._early, None
@@ -166,7 +169,7 @@ class Exec:
             for at in range(0, len(data), PIECE):
                 if not self._socket.send(_STDIN + data[at : at + PIECE], deadline):
                     self.close()
-                    raise TimedOut(f"{self.container.host} took no more input within {timeout:g} s.")
+                    raise TimedOut(f"{self.container.host} accepted no more input within {timeout:g} s.")
         except websocket.Ended as exc:
             raise self._broke(exc) from exc
 
@@ -177,13 +180,13 @@ class Exec:
             self._err += err[: max(0, self.STDERR_LIMIT - len(self._err))]
             if out or not err:
                 return out
-        raise TimedOut(f"{self.container.host} said nothing for {timeout:g} s.")
+        raise TimedOut(f"{self.container.host} sent no output for {timeout:g} s.")
 
     def stderr(self) -> bytes:
         return bytes(self._err)
 
     def status(self) -> int | None:
-        """Exit code, after the command's end."""
+        """Return the exit code, or None while the command is running."""
         return self._status
 
     def close(self) -> None:
@@ -206,16 +209,16 @@ class Exec:
     def _broke(self, ended: websocket.Ended) -> Unreachable:
         host = self.container.host
         if ended.ours:
-            return Unreachable(f"A command on {host} was ended: etcdtui let go of it.")
+            return Unreachable(f"A command on {host} was stopped: etcdtui closed the connection.")
         why = f" ({clean(str(ended), 120)})" if str(ended) else ""
         return Dropped(
             f"The API's connection to {host} broke while a command was running{why}.",
-            "Whether the command came to its end there is not known.",
+            "It is unknown whether the command finished.",
         )
 
 
 def _outcome(message: bytes) -> tuple[int, bytes]:
-    """The exit code, and the message of a shell if the command could not be started."""
+    """Return the exit code, and an error message if the command could not be started."""
     try:
         status: Any = json.loads(message)
         if status["status"] == "Success":

@@ -1,7 +1,6 @@
-"""Runner for the login program of a kubeconfig (``users[].user.exec``), without a terminal and with a
-timeout.
+"""Run the login program of a kubeconfig (``users[].user.exec``) without a terminal and with a timeout.
 
-The Kubernetes library would give it our keyboard and screen, and wait for it without limit.
+The Kubernetes library would give the program our keyboard and screen, and wait for it forever.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ PATIENCE = 20.0  # seconds
 
 @dataclass(frozen=True, slots=True)
 class Credentials:
-    """The result of a login: a token, or a client certificate with its key (PEM). Secrets: never shown."""
+    """The result of a login: a token, or a client certificate and its key (PEM). Never display these."""
 
     token: str = ""
     certificate: str = ""
@@ -48,10 +47,10 @@ class LoginProgram:
         folder: str = "",
         patience: float = PATIENCE,
     ) -> Credentials:
-        """Run the program of ``settings`` (the exec part of a kubeconfig in ``folder``).
+        """Run the program of ``exec_config``, the exec section of a kubeconfig in ``kubeconfig_dir``.
 
         ``cluster`` is passed to programs that request it. Raises AuthFailed if the program fails, returns
-        nothing usable, or does not end within ``patience`` seconds.
+        nothing usable, or does not finish within ``timeout`` seconds.
         """
         argv, version, environment = _read(settings)
         if "/" in argv[0]:  # as in kubectl, only the program itself is relative to the kubeconfig
@@ -71,7 +70,7 @@ class LoginProgram:
         return _parse(out, name, version)
 
     def close(self) -> None:
-        """Kill the running program, and start no other."""
+        """Kill the running program and refuse to start another."""
         with self._lock:
             self._closed = True
             if self._process is not None:
@@ -80,10 +79,10 @@ class LoginProgram:
     def _ask(self, argv: Sequence[str], name: str, environment: Mapping[str, str], patience: float) -> bytes:
         with self._lock:
             if self._closed:
-                raise AuthFailed(f"The login program {name} was not started: etcdtui ends.")
+                raise AuthFailed(f"The login program {name} was not started: etcdtui is exiting.")
             try:
-                # A session of its own has no terminal: the program can neither
-                # read our keys nor write on the screen.
+                # In its own session the program has no terminal, so it can neither read our keystrokes
+                # nor write to the screen.
                 process = self._process = subprocess.Popen(
                     argv,
                     stdin=subprocess.DEVNULL,
@@ -102,7 +101,7 @@ class LoginProgram:
             out, err = process.communicate(timeout=patience)
         except subprocess.TimeoutExpired as exc:
             raise AuthFailed(
-                f"The login program {name} did not end within {patience:g} s.", _advise_login()
+                f"The login program {name} did not finish within {patience:g} s.", _advise_login()
             ) from exc
         finally:
             with self._lock:
@@ -115,8 +114,8 @@ class LoginProgram:
         if process.returncode != 0:
             stderr = clean(err.decode("utf-8", "replace").strip(), 300).rstrip(".")
             raise AuthFailed(
-                f"The login program {name} failed with exit {process.returncode}: "
-                f"{stderr or 'it said nothing'}.",
+                f"The login program {name} failed with exit code {process.returncode}: "
+                f"{stderr or 'no error message'}.",
                 _advise_login(),
             )
         return out
@@ -128,13 +127,13 @@ def _kill(process: subprocess.Popen[bytes]) -> None:
 
 
 def _read(settings: Mapping[str, Any]) -> tuple[list[str], str, dict[str, str]]:
-    """Command, protocol version and environment. Raises ValueError if they are unusable."""
+    """Return the command, protocol version and environment. Raises ValueError if they are unusable."""
     command, version = settings.get("command"), settings.get("apiVersion")
     if not (isinstance(command, str) and command and isinstance(version, str) and version):
-        raise ValueError("its exec part names no command or no apiVersion")
+        raise ValueError("its exec section is missing command or apiVersion")
     if settings.get("interactiveMode") == "Always":
         raise AuthFailed(
-            "The login program of the kubeconfig wants a keyboard (interactiveMode).", _advise_login()
+            "The login program of the kubeconfig requires a terminal (interactiveMode).", _advise_login()
         )
     words = [str(word) for word in settings.get("args") or ()]
     pairs = {str(pair["name"]): str(pair["value"]) for pair in settings.get("env") or ()}
@@ -142,25 +141,27 @@ def _read(settings: Mapping[str, Any]) -> tuple[list[str], str, dict[str, str]]:
 
 
 def _parse(out: bytes, name: str, version: str) -> Credentials:
-    # The answer contains secrets, so no message quotes it.
+    # The output contains secrets, so no message quotes it.
     try:
         answer = json.loads(out)
     except (ValueError, RecursionError) as exc:
         raise AuthFailed(
-            f"The login program {name} answered something that is no JSON.", _advise_login()
+            f"The login program {name} returned output that is not JSON.", _advise_login()
         ) from exc
     status = answer.get("status") if isinstance(answer, dict) else None
     if not isinstance(status, dict):
-        raise AuthFailed(f"The login program {name} answered without a login.", _advise_login())
+        raise AuthFailed(f"The login program {name} returned no credentials.", _advise_login())
     if answer.get("apiVersion") != version:
         raise AuthFailed(
-            f"The login program {name} answers in another version than the kubeconfig asks for ({version}).",
-            "Correct apiVersion in the exec part of the kubeconfig.",
+            f"The login program {name} returned a different apiVersion than the kubeconfig's ({version}).",
+            "Correct apiVersion in the exec section of the kubeconfig.",
         )
     fields = [status.get(key) for key in _FIELDS]
     credentials = Credentials(*(value if isinstance(value, str) else "" for value in fields))
     if not credentials.token and not (credentials.certificate and credentials.key):
-        raise AuthFailed(f"The login program {name} gave neither a token nor a certificate.", _advise_login())
+        raise AuthFailed(
+            f"The login program {name} returned neither a token nor a certificate.", _advise_login()
+        )
     return credentials
 
 

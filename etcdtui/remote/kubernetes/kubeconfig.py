@@ -1,7 +1,8 @@
-"""Selection and reading of the kubeconfig, including the call of its login program.
+"""Find and read the kubeconfig, and run its login program.
 
-The Kubernetes library merges the files and loads the credentials. It differs from kubectl in the current
-context, ignores impersonation and a proxy's login, and would wait for a login program without limit.
+The Kubernetes library merges the files and loads the credentials. Left to itself, it would choose a different
+current context than kubectl, ignore impersonation and proxy credentials, and wait forever for a login
+program.
 """
 
 from __future__ import annotations
@@ -31,20 +32,24 @@ from etcdtui.remote.kubernetes.exec_login import LoginProgram
 from etcdtui.text import clean, listed
 
 Stamps = tuple[tuple[int, int] | None, ...]
-"""Mtime (ns) and size in bytes of each kubeconfig; None for a missing file."""
+"""The mtime (ns) and size in bytes of each kubeconfig, or None for a missing file."""
 
 _LOADING = threading.Lock()
-"""The library shares temporary files of certificates between threads, before it has written them."""
+"""The library shares its temporary certificate files between threads before it has written them."""
 
 _PROXIES = ("http", "https", "socks5", "socks5h")
 _IMPERSONATE = {"as": "Impersonate-User", "as-uid": "Impersonate-Uid"}
 _IN_CLUSTER = "the service account of this pod"
 _NAMESPACE = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
-_BEFORE_EXEC = ("auth-provider", "token", "tokenFile")  # any of these takes precedence over the login program
+# these take precedence over the login program
+_BEFORE_EXEC = ("auth-provider", "token", "tokenFile")
 
 
 def load(settings: Any, kubeconfig: str | None, context: str | None, program: LoginProgram) -> str:
-    """Fill ``settings`` (of the Kubernetes library); returns the source. Raises ConfigError or AuthFailed."""
+    """Fill in the Kubernetes library's ``settings``, and return the source of the credentials.
+
+    Raises ConfigError or AuthFailed.
+    """
     if kubeconfig and not os.path.exists(os.path.expanduser(kubeconfig)):
         raise ConfigError(f"There is no kubeconfig {kubeconfig}.")
     paths = os.path.expanduser(kubeconfig) if kubeconfig else found()
@@ -53,8 +58,8 @@ def load(settings: Any, kubeconfig: str | None, context: str | None, program: Lo
             config.load_incluster_config(client_configuration=settings)
         except config.ConfigException as exc:
             raise ConfigError(
-                "There is no kubeconfig (neither KUBECONFIG nor ~/.kube/config), and this is no pod.",
-                "Log in with oc login, or name one with kubeconfig in the configuration.",
+                "There is no kubeconfig (KUBECONFIG or ~/.kube/config), and etcdtui is not running in a pod.",
+                "Log in with oc login, or set kubeconfig in the configuration.",
             ) from exc
         settings.namespace = Path(_NAMESPACE).read_text(encoding="utf-8").strip()
         _choose_proxy(settings)
@@ -63,11 +68,11 @@ def load(settings: Any, kubeconfig: str | None, context: str | None, program: Lo
     chosen = context or named
     if not chosen:
         raise ConfigError(
-            f"The kubeconfig {paths} names no current context.",
-            "Choose one with: oc config use-context NAME, or name it with context in the configuration.",
+            f"The kubeconfig {paths} has no current context.",
+            "Choose one with oc config use-context NAME, or set context in the configuration.",
         )
     merged: Any = kube_config.KubeConfigMerger(paths).config
-    known = [str(named["name"]) for named in merged["contexts"].value]
+    known = [str(item["name"]) for item in merged["contexts"].value]
     if chosen not in known:
         raise ConfigError(f"The kubeconfig {paths} has no context {chosen!r}.", f"It has: {listed(known)}.")
     active = merged["contexts"].get_with_name(chosen)["context"]
@@ -86,7 +91,7 @@ def load(settings: Any, kubeconfig: str | None, context: str | None, program: Lo
     expires = expires or getattr(loader, "expiry", None)
 
     def check(_: Any) -> None:
-        # The library would log in during a request; here only ``load`` does.
+        # The library would log in again during a request, but only ``load_settings`` may do that.
         if isinstance(expires, datetime) and _aware(expires) <= datetime.now(UTC):
             raise AuthFailed(f"The login of {paths} has expired.", "Log in again.")
 
@@ -95,7 +100,7 @@ def load(settings: Any, kubeconfig: str | None, context: str | None, program: Lo
 
 
 def impersonation(settings: Any) -> list[tuple[str, str]]:
-    """Impersonation headers for each request; a header may occur several times."""
+    """Return the impersonation headers for each request. A header may occur several times."""
     return getattr(settings, "impersonation", [])
 
 
@@ -107,7 +112,7 @@ def _impersonation(user: Any) -> list[tuple[str, str]]:
         headers += [(f"Impersonate-Extra-{quote(str(name), safe='')}", str(value)) for value in values]
     if headers and not given.get("as"):
         raise ConfigError(
-            "The kubeconfig takes on groups of another user without naming one.", 'Add "as" to its user.'
+            "The kubeconfig impersonates groups without naming a user.", 'Add "as" to its user.'
         )
     return headers
 
@@ -119,21 +124,24 @@ def _check_server(url: str, paths: str) -> None:
         wrong = True
     if wrong:
         raise ConfigError(
-            f"The kubeconfig {paths} names no server that can be asked: {clean(url, 200)!r}.",
-            "Write it as https://HOST:6443, or log in again: oc login.",
+            f"The kubeconfig {paths} has an invalid server address: {clean(url, 200)!r}.",
+            "Write it as https://HOST:6443, or log in again: oc login",
         )
 
 
 def _choose_proxy(settings: Any) -> None:
-    """The proxy of the kubeconfig or of the environment, unless the server is to be asked without one."""
+    """Use the proxy from the kubeconfig or the environment, unless the server bypasses it."""
     bypassed = should_bypass_proxies(settings.host, settings.no_proxy or "")
     settings.proxy = None if bypassed else _proxy(settings.proxy)
     settings.proxy_headers = _proxy_login(settings.proxy)
 
 
 def _proxy(url: str | None) -> str | None:
-    """The proxy URL for urllib3. As in kubectl, one without a scheme is http, and a SOCKS proxy resolves
-    names itself: only it may know them."""
+    """Return the proxy URL for urllib3.
+
+    As in kubectl, a URL without a scheme means http, and a SOCKS proxy resolves host names itself, because it
+    may be the only one that can.
+    """
     if not url:
         return None
     scheme, mark, rest = url.strip().partition("://")
@@ -141,7 +149,7 @@ def _proxy(url: str | None) -> str | None:
         scheme, rest = "http", scheme
     if scheme.lower() not in _PROXIES:
         raise ConfigError(
-            f"The API's proxy {clean(scheme, 20)}://… is of a kind that cannot be used.",
+            f"The API's proxy {clean(scheme, 20)}://… has an unsupported scheme.",
             "Use http or socks5.",
         )
     kind = "socks5h" if scheme.lower() == "socks5" else scheme.lower()
@@ -152,14 +160,14 @@ def _proxy(url: str | None) -> str | None:
         wrong = True
     if wrong:
         raise ConfigError(
-            "The API's proxy cannot be used: its host or its port cannot be one.",
+            "The API's proxy cannot be used: its host or port is invalid.",
             "Write it as http://HOST:PORT in proxy-url of the kubeconfig, or in HTTPS_PROXY.",
         )
     return chosen
 
 
 def _proxy_login(url: str | None) -> Any:
-    """The header with user and password of a proxy's URL, for urllib3 leaves them out; None without."""
+    """Return the header for the credentials in a proxy URL, which urllib3 ignores, or None."""
     parts = urlsplit(url or "")
     if parts.username is None or parts.scheme.startswith("socks"):
         return None
@@ -168,7 +176,7 @@ def _proxy_login(url: str | None) -> Any:
 
 
 def _log_in(cluster: Any, user: Any, program: LoginProgram) -> datetime | None:
-    """Run the login program and put its credentials into the user's settings; returns their expiry."""
+    """Run the login program, put its credentials into the user's settings, and return their expiry."""
     if user is None or "exec" not in user or any(key in user for key in _BEFORE_EXEC):
         return None
     folder = os.path.dirname(os.path.abspath(user.path)) if user.path else ""
@@ -184,7 +192,7 @@ def _log_in(cluster: Any, user: Any, program: LoginProgram) -> datetime | None:
 
 
 def stamps(kubeconfig: str | None) -> Stamps:
-    """Mtime (ns) and size of each kubeconfig; None for a missing file."""
+    """Return the mtime (ns) and size of each kubeconfig, or None for a missing file."""
     seen: list[tuple[int, int] | None] = []
     for path in [os.path.expanduser(kubeconfig)] if kubeconfig else _listed():
         try:
@@ -196,29 +204,30 @@ def stamps(kubeconfig: str | None) -> Stamps:
 
 
 def _listed() -> list[str]:
-    """Candidate paths of the kubeconfig, existing or not."""
-    listed = [p for p in os.environ.get("KUBECONFIG", "").split(os.pathsep) if p]
-    return [os.path.expanduser(p) for p in listed or ["~/.kube/config"]]
+    """List the possible paths of the kubeconfig, whether or not they exist."""
+    paths = [p for p in os.environ.get("KUBECONFIG", "").split(os.pathsep) if p]
+    return [os.path.expanduser(p) for p in paths or ["~/.kube/config"]]
 
 
 def found() -> str:
-    """The existing kubeconfigs, joined by ``:``; empty if there are none."""
+    """Return the paths of the existing kubeconfigs joined by ``:``, or an empty string."""
     return os.pathsep.join(p for p in _listed() if os.path.exists(p))
 
 
 def _current(paths: str) -> tuple[str, str | None]:
-    """The files that are not empty, and the context kubectl would use: from the first file with one.
+    """Return the paths of the non-empty files and the current context.
 
-    The library would take the last, and refuse an empty file. Reading each file first catches a wrong
-    encoding or a huge file before the library reads it.
+    Like kubectl, take the context from the first file that has one. The library would take the last, and
+    reject an empty file. Reading each file here also catches a wrong encoding or a huge file before the
+    library sees it.
     """
     readable: list[str] = []
     context: str | None = None
     for path in paths.split(os.pathsep):
         if S_ISFIFO(os.stat(path).st_mode):
             raise ConfigError(
-                f"The kubeconfig {path} is a pipe, and it has to be read more than once.",
-                "Write it to a file with mode 0600, and name that.",
+                f"The kubeconfig {path} is a pipe, but it has to be read more than once.",
+                "Write it to a file with mode 0600, and use that file.",
             )
         try:
             text = read_bytes(Path(path), LARGEST_KUBECONFIG).decode()
@@ -226,15 +235,15 @@ def _current(paths: str) -> tuple[str, str | None]:
         except UnicodeDecodeError as exc:
             raise ConfigError(
                 f"The kubeconfig {path} is not saved as UTF-8.",
-                "Save it in that encoding; kubectl wants it, too.",
+                "Save it as UTF-8, which kubectl also requires.",
             ) from exc
         except MarkedYAMLError as exc:
             line = f"line {exc.problem_mark.line + 1}: " if exc.problem_mark else ""
-            # What the parser quotes at length may be a token.
+            # A long string that the parser quotes may be a token.
             problem = re.sub(r"'[^' ]{16,}'", "…", exc.problem or "it cannot be read")
             raise ConfigError(
                 f"The kubeconfig {path} is not valid YAML: {line}{clean(problem, 200)}.",
-                strange_sign(text) or "Correct that line, or log in again: oc login.",
+                strange_sign(text) or "Correct that line, or log in again: oc login",
             ) from exc
         if raw is None:
             continue
@@ -242,7 +251,7 @@ def _current(paths: str) -> tuple[str, str | None]:
         if context is None and isinstance(raw, dict) and raw.get("current-context"):
             context = str(raw["current-context"])
     if not readable:
-        raise ConfigError(f"The kubeconfig {paths} is empty.", "Log in again: oc login.")
+        raise ConfigError(f"The kubeconfig {paths} is empty.", "Log in again: oc login")
     return os.pathsep.join(readable), context
 
 

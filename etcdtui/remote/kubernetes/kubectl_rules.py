@@ -13,7 +13,7 @@ _DATA = tuple(f"{name}-data" for name in _FILES[:3])
 
 
 def apply(cluster: Any, user: Any) -> None:
-    """Correct the library's nodes of a cluster and its user (None without one). Raises OSError."""
+    """Correct the library's nodes for a cluster and its user, which may be None. Raises OSError."""
     for node in (cluster, user):
         if node is None or not isinstance(node.value, dict):
             continue
@@ -21,7 +21,8 @@ def apply(cluster: Any, user: Any) -> None:
         for name in _DATA:
             if name in values and not values[name]:  # empty data does not override the file
                 del values[name]
-        # Relative to the kubeconfig with this entry; the library takes the one with the cluster.
+        # Paths are relative to the kubeconfig with this entry. The library would use the one with the
+        # cluster.
         for name in _FILES:
             if values.get(name) and node.path:
                 folder = os.path.dirname(os.path.abspath(node.path))
@@ -33,7 +34,7 @@ def apply(cluster: Any, user: Any) -> None:
 
 
 def _token(user: dict[str, Any]) -> None:
-    """The token file takes precedence over the token; a line end after the token is ignored."""
+    """Let the token file take precedence over the token, and strip a trailing newline."""
     if file := user.pop("tokenFile", None):
         user["token"] = read_text(Path(str(file)))
     if user.get("token"):

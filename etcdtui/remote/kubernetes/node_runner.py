@@ -1,5 +1,8 @@
-"""Runner for one node through the Kubernetes API: commands for etcd's pod run in it, all others in a debug
-pod with the host's root, if one is allowed."""
+"""A runner for one node that works through the Kubernetes API.
+
+Commands for etcd's pod run in that pod. All others run in a debug pod with the host's root file system, if a
+debug pod is allowed.
+"""
 
 from __future__ import annotations
 
@@ -22,9 +25,10 @@ T = TypeVar("T")
 
 
 class NodeRunner:
-    """``api`` gives the API client; ``node`` the host's node name, ``jobs`` is the folder of jobs on it.
+    """Runs commands on one node. All methods are thread-safe.
 
-    A debug pod is created only after ``allow``. All methods may be called from any thread.
+    ``api`` returns the API client, and ``node`` the host's node name. A debug pod is created only after
+    ``allow_debug_pod``.
     """
 
     def __init__(self, host: str, node: Callable[[], str], jobs: str, api: Callable[[], Api]) -> None:
@@ -35,7 +39,7 @@ class NodeRunner:
         self._closed = False
 
     def allow(self) -> None:
-        """Allow commands on the host itself; the first one creates a debug pod."""
+        """Allow commands on the host itself. The first such command creates a debug pod."""
         from etcdtui.remote.kubernetes.debug_pod import DebugPod
 
         with self._lock:
@@ -44,7 +48,7 @@ class NodeRunner:
                 self._debug = DebugPod(self.host, self._node(), self._jobs, self._api)
 
     def withdraw(self) -> None:
-        """Delete the debug pod and allow no other. Raises as ``Api.delete``."""
+        """Delete the debug pod and disallow new ones. Raises the errors of ``ApiClient.delete``."""
         with self._lock:
             debug, self._debug = self._debug, None
         if debug is not None:
@@ -61,10 +65,10 @@ class NodeRunner:
         return self._there(argv, lambda runner, words: runner.stream(words, timeout=timeout))
 
     def reconnect(self) -> None:
-        """Nothing to reset: failed connections cause no pause here."""
+        """Do nothing, because this runner does not back off after failed connections."""
 
     def close(self) -> None:
-        """End what runs; nothing is begun any more, by whomever."""
+        """Stop the running commands and refuse new ones from any thread."""
         with self._lock:
             self._closed = True
             runners, debug = list(self._pods.values()), self._debug
@@ -74,20 +78,20 @@ class NodeRunner:
             debug.close()
 
     def _there(self, argv: Sequence[str], act: Callable[[PodRunner, tuple[str, ...]], T]) -> T:
-        """Call ``act`` with the runner of the pod for ``argv``, and the command to run in it."""
+        """Call ``action`` with the runner of the right pod for ``argv`` and the command to run in it."""
         head, command = split_sudo(argv)
         if etcd_pod.is_exec(head):
             try:
                 return act(self._etcd(head[5], etcd_pod.CONTAINER), command)
-            except PodMissing:  # not remembered: the usual pod returns under the same name
+            except PodMissing:  # not cached: the regular pod comes back under the same name
                 return act(self._etcd(head[5], etcd_pod.RESTORE_CONTAINER), command)
         with self._lock:
             self._refuse_closed()
             debug = self._debug
         if debug is None:
             raise Unreachable(
-                f"{self.host} is reached through the API alone: nothing is run on the host itself.",
-                "What needs the host makes a debug pod there, and says so in its plan; or make SSH work.",
+                f"{self.host} is reachable only through the API, so nothing is run on the host itself.",
+                "Procedures that need the host create a debug pod and say so in their plan. Or set up SSH.",
             )
         # The debug pod runs as root: sudo would only ask for a terminal or a password.
         runner = debug.runner()
@@ -109,6 +113,6 @@ class NodeRunner:
             return self._pods[pod, name]
 
     def _refuse_closed(self) -> None:
-        """Refuse connections after ``close``: they would never be closed."""
+        """Refuse new connections after ``close``, because nothing would ever close them."""
         if self._closed:
-            raise Unreachable(f"Nothing was asked of {self.host}: etcdtui let go of that host.")
+            raise Unreachable(f"Nothing was run on {self.host}: etcdtui has disconnected from that host.")

@@ -1,4 +1,4 @@
-"""Debug pods that this program made: whose they are, and deletion of those that earlier runs left."""
+"""Track who owns etcdtui's debug pods, and delete the ones that earlier runs left behind."""
 
 from __future__ import annotations
 
@@ -15,19 +15,20 @@ if TYPE_CHECKING:
     from etcdtui.remote.kubernetes.api import Api
     from etcdtui.remote.kubernetes.pod_runner import PodRunner
 
-SHORT = 10.0  # seconds for a short command in the pod
+SHORT = 10.0  # seconds
 
 
 def owner() -> str:
-    """The owner recorded in a pod: user@machine, process ID, and the start of that process."""
+    """Return the owner to record in a pod: user@machine, process ID and process start time."""
     me = myself()
     return f"{me} {me.pid} {me.started}"
 
 
 def sweep(api: Api) -> list[str]:
-    """Delete debug pods left by earlier runs on this machine, and all that have ended; returns their nodes.
+    """Delete finished debug pods and those left by earlier runs on this machine. Return their nodes.
 
-    Each run of a CronJob is another machine. A pod in which a job still runs stays: it ends by itself.
+    Each run of a CronJob counts as a different machine. A pod in which a job is still running is kept, and
+    exits by itself.
     """
     gone = []
     for namespace in pods.namespaces(api.namespace):
@@ -45,7 +46,7 @@ def sweep(api: Api) -> list[str]:
 
 
 def _has_job(api: Api, pod: dict[str, Any], namespace: str) -> bool:
-    from etcdtui.remote.kubernetes.exec import Container  # mostly there is no pod to ask
+    from etcdtui.remote.kubernetes.exec import Container  # rarely needed, so imported late
     from etcdtui.remote.kubernetes.pod_runner import PodRunner
 
     name, node = str(pod["metadata"]["name"]), str(pod["spec"].get("nodeName", ""))
@@ -54,14 +55,14 @@ def _has_job(api: Api, pod: dict[str, Any], namespace: str) -> bool:
 
 
 def ours(api: Api, namespace: str) -> list[dict[str, Any]]:
-    """All debug pods in ``namespace``, also those of other users."""
+    """List all debug pods in ``namespace``, including those of other users."""
     with suppress(Forbidden, NotFound):
         return api.get_list(pods.pods(namespace), [("labelSelector", f"{pods.LABEL}={pods.MANAGER}")])
     return []
 
 
 def left_over(pod: dict[str, Any]) -> bool:
-    """Whether this user made it on this machine, in a process that is gone."""
+    """Return whether this user created the pod on this machine, from a process that no longer exists."""
     me, told = myself(), str((pod["metadata"].get("annotations") or {}).get(pods.OWNER, ""))
     who, _, process = told.partition(f"{me} ")
     pid, _, started = process.partition(" ")
@@ -69,9 +70,9 @@ def left_over(pod: dict[str, Any]) -> bool:
 
 
 def busy(runner: PodRunner, words: Sequence[str]) -> bool:
-    """Whether the command ``words`` finds a job; True if that is unknown. Closes ``runner``."""
+    """Return whether ``probe_command`` finds a job, or True if that is unknown. Closes ``runner``."""
     with closing(runner):
-        for _ in range(2):  # single requests fail while a member of etcd restarts
+        for _ in range(2):  # individual requests fail while an etcd member restarts
             with suppress(EtcdTuiError):
                 return runner.run(words, timeout=SHORT).ok
-    return True  # unknown: it ends by itself
+    return True  # unknown, so leave the pod to exit by itself

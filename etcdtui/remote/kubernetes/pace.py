@@ -1,4 +1,4 @@
-"""The time for a first attempt: while a member of etcd is frozen, every third request to the API hangs."""
+"""Choose the timeout of a first attempt. While an etcd member is frozen, every third API request hangs."""
 
 from __future__ import annotations
 
@@ -9,16 +9,16 @@ BRIEF = 1.5  # seconds
 
 @dataclass(slots=True)
 class Pace:
-    """What requests of one kind take. Threads may overwrite each other's values: it is an estimate."""
+    """How long one kind of request takes. It is an estimate, so threads may overwrite each other's values."""
 
-    usual: float = 0.0  # seconds that the slower ones of the last requests took
-    outrun: bool = False  # the last request failed in all of its brief attempts
+    usual: float = 0.0  # of the slower recent requests
+    outrun: bool = False  # every short attempt of the last request failed
 
     @property
     def brief(self) -> float:
-        """Seconds after which an attempt is taken to hang."""
+        """The seconds after which an attempt is assumed to hang."""
         return max(BRIEF, 2 * self.usual)
 
     def record(self, seconds: float) -> None:
-        """Take note of an attempt that was answered."""
+        """Record the duration of an attempt that got a response."""
         self.usual, self.outrun = max(seconds, 0.9 * self.usual), False

@@ -21,27 +21,29 @@ if TYPE_CHECKING:
 
 # Arguments: BYTES COMMAND... Ends standard input after that many bytes, because a WebSocket cannot close it.
 _FED = 'n=$1; shift; head -c "$n" | "$@"'
-# Runs the command once _GO arrives, and says so; a shell does the same by itself.
+# Waits for _START_SIGNAL, prints a newline to confirm, then runs the command. A shell does the same by
+# itself.
 _GATED = ("sh", "-c", 'read -r go && echo && exec "$@"', "sh")
 _GO = b"echo\n"
 
-SHELLS = 3  # idle shells kept open for reuse
+SHELLS = 3  # kept open for reuse
 TRIED = 2.0  # seconds for an idle shell to answer
-START = 8.0  # most seconds until a command runs, however long it may take: the checks before it age meanwhile
-LAST = 3.0  # least seconds for the last attempt to connect
+# Seconds for a command to start, whatever its own timeout, because the checks made before it go stale.
+START = 8.0
+LAST = 3.0
 
 
 class PodRunner:
-    """One container. ``api`` gives the API client; ``head`` is put before every command.
+    """Runs commands in one container. All methods are thread-safe.
 
-    All methods may be called from any thread.
+    ``api`` returns the API client, and ``prefix`` is put before every command.
     """
 
     def __init__(self, container: Container, api: Callable[[], Api], head: Sequence[str] = ()) -> None:
         self.container, self._api, self._head = container, api, tuple(head)
         self._lock = threading.Lock()
         self._running: weakref.WeakSet[Exec] = weakref.WeakSet()
-        self._shells: list[Shell] = []  # idle ones
+        self._shells: list[Shell] = []
         self._closed = False
 
     @property
@@ -51,16 +53,17 @@ class PodRunner:
     def run(
         self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"", limit: int = OUTPUT_LIMIT
     ) -> Completed:
-        """Run a command to its end; the container itself ends it after ``timeout``.
+        """Run a command to completion. The container itself kills it after ``timeout``.
 
-        Raises also UnexpectedOutput beyond ``limit`` bytes of output.
+        Also raises UnexpectedOutput if the output exceeds ``limit`` bytes.
         """
         deadline = time.monotonic() + timeout
         # All images with etcd and all hosts have GNU timeout(1).
         command = wrap.bounded(argv, timeout, True)
         capture = Capture(self.host, tuple(argv), limit)
-        status = self._alone(command, stdin, capture, deadline) if stdin else None
-        if not stdin:
+        if stdin:
+            status = self._alone(command, stdin, capture, deadline)
+        else:
             status = self._in_shell(command, capture, deadline)
         if status is None or (status in wrap.LIMITED and time.monotonic() >= deadline):
             raise slow(self.host, argv, timeout)
@@ -70,7 +73,7 @@ class PodRunner:
         return self._start(argv, time.monotonic() + timeout)
 
     def reconnect(self) -> None:
-        """Nothing to reset: failed connections cause no pause here."""
+        """Do nothing, because this runner does not back off after failed connections."""
 
     def close(self) -> None:
         with self._lock:
@@ -80,7 +83,7 @@ class PodRunner:
             run.close()
 
     def _in_shell(self, command: Sequence[str], capture: Capture, deadline: float) -> int | None:
-        """Run in an idle shell or a new one, which is kept for the next command."""
+        """Run the command in an idle or new shell, and keep that shell for the next command."""
         shell = self._shell(deadline)
         try:
             status = shell.ask(command, capture, deadline)
@@ -106,7 +109,7 @@ class PodRunner:
             shell.close()
 
     def _alone(self, command: Sequence[str], stdin: bytes, capture: Capture, deadline: float) -> int | None:
-        """Run a command that reads ``stdin``, in an exec of its own."""
+        """Run a command that reads ``stdin`` in its own exec session."""
         run = self._start(("sh", "-c", _FED, "sh", str(len(stdin)), *command), deadline)
         try:
             # Write in a thread: the command may block until its output is read.
@@ -121,7 +124,7 @@ class PodRunner:
             run.close()
 
     def _start(self, argv: Sequence[str], deadline: float) -> Exec:
-        """Returns once the command runs, so that its start is never taken for its silence."""
+        """Start a command and wait until it runs, so that a slow start is not mistaken for silence."""
         deadline = min(deadline, time.monotonic() + START)
         words = argv if argv is WORDS else (*_GATED, *argv)
         run = self._connect((*self._head, *words), deadline)
@@ -131,7 +134,7 @@ class PodRunner:
         try:
             if closed:
                 raise self._gone()
-            with suppress(Dropped):  # reading tells why
+            with suppress(Dropped):  # the next read reports the cause
                 run.send(_GO, TRIED)
             run.await_start(deadline)
         except BaseException:
@@ -140,8 +143,12 @@ class PodRunner:
         return run
 
     def _connect(self, words: Sequence[str], deadline: float) -> Exec:
-        """While a member of etcd is frozen, some requests to the API hang and the next one works. One that is
-        given up runs nothing. The last attempt is for an API that is only slow."""
+        """Open an exec session, with several short attempts first and a long one for an API that is just
+        slow.
+
+        While an etcd member is frozen, some API requests hang and the next one works. An abandoned attempt
+        runs nothing.
+        """
         api = self._api()
         pace = api.handshakes
 
@@ -159,15 +166,16 @@ class PodRunner:
         try:
             return attempt(deadline)
         except TimedOut:
-            # Slow or hanging? The next command tries the other way: all its time at once, or in parts.
+            # The API may be slow or hanging. The next command tries the other strategy: one long attempt, or
+            # several short ones.
             pace.outrun = tries > 0
             raise
 
     def _gone(self) -> Unreachable:
-        return Unreachable(f"Nothing was asked of {self.host}: etcdtui let go of that host.")
+        return Unreachable(f"Nothing was run on {self.host}: etcdtui has disconnected from that host.")
 
 
 def _feed(run: Exec, data: bytes, timeout: float) -> None:
-    # a command may end without reading its input; other errors reach the reader, too
+    # A command may exit without reading its input. Any other error also reaches the reader.
     with suppress(EtcdTuiError):
         run.send(data, timeout)

@@ -1,6 +1,7 @@
-"""Takes the contents of an object out of the server's refusal to create it. Pure.
+"""Remove an object's contents from the server's error message about creating it.
 
-Validation and webhooks quote what they dislike, and the refusal goes to the screen, the log and the journal.
+Validation and webhooks quote the values that they reject, and the message goes to the screen, the log and the
+journal.
 """
 
 from __future__ import annotations
@@ -12,8 +13,8 @@ from contextlib import suppress
 from typing import Any
 
 HIDDEN = "…"
-LONGEST = 2000  # characters of a refusal that are kept
-PIECE = 4  # characters from which a word counts as a piece of a secret
+LONGEST = 2000
+PIECE = 4  # shorter words do not count as part of a secret
 
 # Structures and bytes as Go prints them, and the value after "Invalid value: ".
 _QUOTED = re.compile(r'\{.*\}|\{.*|map\[.*\]|\[\d+(?: \d+)+\]|(?<= value: )"(?:[^"\\]|\\.)*"?', re.DOTALL)
@@ -24,7 +25,7 @@ _CONTENTS = frozenset({"data", "stringData", "binaryData", "value", "tls"})
 
 def redact(message: str, body: Mapping[str, Any]) -> str:
     message, secret = message[:LONGEST], body.get("kind") == "Secret"
-    # The reasons between two structures stay, except for a Secret, whose braces may not pair up.
+    # Keep the text between two structures, except for a Secret, whose braces may not be balanced.
     while not secret and _INNERMOST.search(message):
         message = _INNERMOST.sub(HIDDEN, message)
     message, values = _QUOTED.sub(HIDDEN, message), set(_list_contents(body))
@@ -33,9 +34,8 @@ def redact(message: str, body: Mapping[str, Any]) -> str:
     for value in sorted(filter(None, map(str.strip, values)), key=len, reverse=True):
         if value in message:
             inside = secret and len(value) >= PIECE
-            message = re.sub(
-                re.escape(value) if inside else rf"(?<!\w){re.escape(value)}(?!\w)", HIDDEN, message
-            )
+            pattern = re.escape(value) if inside else rf"(?<!\w){re.escape(value)}(?!\w)"
+            message = re.sub(pattern, HIDDEN, message)
     if not secret:
         return message
     everything = "\n".join(values)

@@ -17,11 +17,12 @@ from etcdtui.remote.output_capture import Capture
 from etcdtui.text import clean
 
 WORDS = ("sh",)
-FRESH = 3.0  # seconds of idleness after which it is tested before use: a proxy may have closed the connection
+# A shell that has been idle for longer is tested before use, as a proxy may have closed the connection.
+FRESH = 3.0
 
 
 class Shell:
-    """``run`` is the started ``WORDS``. For one thread at a time."""
+    """A shell on ``stream``, which must be running ``SHELL_COMMAND``. It is not thread-safe."""
 
     def __init__(self, run: Exec) -> None:
         self._run = run
@@ -29,7 +30,7 @@ class Shell:
         self._used = time.monotonic()
 
     def alive(self, deadline: float) -> bool:
-        """Whether the shell answers: it would be unknown whether a command sent to a dead one ran."""
+        """Return whether the shell responds. With a broken shell, we could not tell whether a command ran."""
         if time.monotonic() - self._used < FRESH:
             return True
         try:
@@ -38,10 +39,10 @@ class Shell:
             return False
 
     def ask(self, argv: Sequence[str], capture: Capture, deadline: float) -> int | None:
-        """Run a command; returns its exit code, or None if it has not ended by the deadline.
+        """Run a command and return its exit code, or None if it has not finished by the deadline.
 
-        After None or an error the shell cannot be used again. Raises as ``Exec.send`` and
-        ``Exec.take``, and as ``Capture.add``.
+        After None or an error, the shell cannot be used again. Raises the errors of sending, receiving and
+        capturing the output.
         """
         ending = f"printf '{self._mark} %s\\n' $?; printf '{self._mark}\\n' >&2"
         typed = f"({shlex.join(argv)}) </dev/null; {ending}\n".encode("utf-8", "surrogateescape")
@@ -55,8 +56,8 @@ class Shell:
             if got == (b"", b""):
                 why = f": {clean(said.decode('utf-8', 'replace').strip(), 200)}" if said else ""
                 raise Dropped(
-                    f"The shell on {self._run.container.host} has ended{why}.",
-                    "Whether the command ran is not known.",
+                    f"The shell on {self._run.container.host} has exited{why}.",
+                    "It is unknown whether the command ran.",
                 )
             said = got[1]
             capture.add(*(output.take(piece) for output, piece in zip(outputs, got, strict=True)))
@@ -68,7 +69,7 @@ class Shell:
 
 
 class _Output:
-    """Incremental parser of one output up to the mark. ``rest`` is the line after it."""
+    """An incremental parser for one output up to the marker. ``trailer`` is the rest of the marker's line."""
 
     def __init__(self, mark: bytes) -> None:
         self._mark, self._held = mark, b""
@@ -76,7 +77,7 @@ class _Output:
         self.ended = False
 
     def take(self, piece: bytes) -> bytes:
-        """The command's own part of the received bytes, as far as it is certain."""
+        """Return the part of the received bytes that is known to be the command's own output."""
         data, self._held = self._held + piece, b""
         before, mark, after = data.partition(self._mark)
         if mark:
@@ -84,7 +85,7 @@ class _Output:
             self.ended, self.rest = after.endswith(b"\n"), after
             self._held = b"" if self.ended else mark + after
             return before
-        # A possible beginning of the mark is held back.
+        # Hold back any bytes that may be the start of the marker.
         lengths = range(min(len(self._mark) - 1, len(data)), 0, -1)
         keep = next((n for n in lengths if data.endswith(self._mark[:n])), 0)
         self._held = data[len(data) - keep :]

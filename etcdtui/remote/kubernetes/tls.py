@@ -1,4 +1,4 @@
-"""TLS to the API: the same certificates are accepted on every version of Python."""
+"""Configure TLS to the API so that every version of Python accepts the same certificates."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from urllib3.util import create_urllib3_context, resolve_cert_reqs
 
 
 def verify_as_oc(manager: PoolManager) -> None:
-    """Verify chain and name, but not the finer points of RFC 5280.
+    """Make ``manager`` verify the chain and host name, but not the finer points of RFC 5280.
 
-    Python 3.13 began to insist on those, and so refuses many private authorities that ``oc`` accepts.
+    Python 3.13 started to enforce those, and so rejects many private CAs that ``oc`` accepts.
     """
     pools: dict[str, Any] = manager.pool_classes_by_scheme
     pool = pools["https"]

@@ -1,8 +1,8 @@
-"""WebSocket to the API server: the Kubernetes library connects as for any request, wsproto does the framing.
+"""A WebSocket to the API server. The Kubernetes library connects as usual, and wsproto does the framing.
 
-That library's own WebSocket blocks inside TLS, has no time limit, and knows neither SOCKS nor impersonation.
+The library's own WebSocket blocks inside TLS, has no timeout, and supports neither SOCKS nor impersonation.
 Here TLS calls never block and share one lock, so one thread can read while another writes, and any thread can
-close.
+close the connection.
 """
 
 from __future__ import annotations
@@ -28,11 +28,11 @@ from etcdtui.remote.kubernetes.kubeconfig import impersonation
 from etcdtui.remote.kubernetes.tls import verify_as_oc
 
 _BLOCK = 256 * 1024
-LONGEST = 64 * 1024 * 1024  # most bytes of one message; API servers send 32 KiB
+LONGEST = 64 * 1024 * 1024  # API servers send 32 KiB
 
 
 class Refused(Exception):
-    """The API answered without upgrading to a WebSocket: ``status`` and ``body`` of its response."""
+    """The API responded without upgrading to a WebSocket. Carries the response's ``status`` and ``body``."""
 
     def __init__(self, status: int, body: bytes) -> None:
         super().__init__(f"status {status}")
@@ -40,10 +40,10 @@ class Refused(Exception):
 
 
 class Ended(Exception):
-    """The connection has ended. ``ours``: closed by us."""
+    """The connection has closed. ``closed_locally`` is set if etcdtui closed it."""
 
     def __init__(self, ours: bool = False, why: str = "") -> None:
-        super().__init__(why or "the connection ended")
+        super().__init__(why or "the connection closed")
         self.ours = ours
 
 
@@ -59,11 +59,11 @@ class WebSocket:
         self._closed = False
         self._frames = FrameProtocol(client=True, extensions=[])  # its two directions share no state
         self._message = bytearray()  # the fragments so far
-        self._goodbye: str | None = None  # why nothing more is read
+        self._goodbye: str | None = None  # once set, nothing more is read
         self.last_sent = time.monotonic()
 
     def receive(self, deadline: float) -> list[bytes]:
-        """The received messages, at least one; none at the deadline. Raises Ended."""
+        """Wait for messages and return them, or an empty list at the deadline. Raises WebSocketClosed."""
         while True:
             messages = self._messages()
             if messages:
@@ -75,8 +75,11 @@ class WebSocket:
                 return []
 
     def send(self, payload: bytes, deadline: float) -> bool:
-        """Send one message. False at the deadline: part of it may have been sent, so the
-        connection is unusable. Raises Ended."""
+        """Send one message. Raises WebSocketClosed.
+
+        Returns False at the deadline. Part of the message may have been sent by then, so the connection is
+        unusable.
+        """
         with self._writing:
             return self._send(self._frames.send_data(payload), deadline)
 
@@ -85,7 +88,7 @@ class WebSocket:
         self._send_control(self._frames.ping())
 
     def close(self) -> None:
-        """Close the connection and wake waiting threads. Safe from any thread, and twice."""
+        """Close the connection and wake waiting threads. It is safe to call twice, and from any thread."""
         with self._touch:
             if self._closed:
                 return
@@ -96,7 +99,7 @@ class WebSocket:
             self._free()
 
     def _messages(self) -> list[bytes]:
-        """The messages that are complete. Raises Ended, once those before the end have been taken."""
+        """Return the complete messages. Raises WebSocketClosed after a close, once none are left."""
         messages: list[bytes] = []
         try:
             for frame in self._frames.received_frames() if self._goodbye is None else ():
@@ -114,13 +117,14 @@ class WebSocket:
                         messages.append(bytes(self._message))
                         self._message.clear()
         except ParseFailed:
-            self._goodbye = "it sent something that is no WebSocket message"
+            self._goodbye = "it sent something that is not a WebSocket message"
         if not messages and self._goodbye is not None:
             raise Ended(why=self._goodbye)
         return messages
 
     def _send_control(self, frame: bytes | bytearray) -> None:
-        # A message on its way is a sign of life, too. If the connection has ended, reading tells.
+        # Skip the frame while a message is being sent, which shows just as well that we are alive. If the
+        # connection has closed, the next read reports it.
         if self._writing.acquire(blocking=False):
             try:
                 with contextlib.suppress(Ended):
@@ -129,7 +133,7 @@ class WebSocket:
                 self._writing.release()
 
     def _read(self) -> tuple[bytes, bool]:
-        """Received bytes, and whether TLS has to write first. Raises Ended."""
+        """Return the received bytes and whether TLS has to write first. Raises WebSocketClosed."""
         with self._touch:
             if self._closed:
                 raise Ended(ours=True)
@@ -167,7 +171,7 @@ class WebSocket:
                 return False
 
     def _wait(self, event: int, deadline: float) -> bool:
-        """Wait until the connection is ready for ``event`` or closed; False at the deadline."""
+        """Wait until the connection is ready for ``event`` or closed. Return False at the deadline."""
         with self._touch:
             if self._closed:
                 raise Ended(ours=True)
@@ -190,7 +194,7 @@ class WebSocket:
 
 
 class _ExactResponse(http.client.HTTPResponse):
-    """Reads nothing ahead: the first messages may follow the headers at once."""
+    """A response that does not read ahead, because the first messages may directly follow the headers."""
 
     def __init__(self, sock: socket.socket, *args: Any, **options: Any) -> None:
         super().__init__(sock, *args, **options)
@@ -199,7 +203,10 @@ class _ExactResponse(http.client.HTTPResponse):
 
 
 def connect(settings: Any, path: str, query: Sequence[tuple[str, str]], seconds: float) -> WebSocket:
-    """``settings`` are those of the Kubernetes library. Raises Refused, Unreachable and urllib3's errors."""
+    """Open a WebSocket with the Kubernetes library's ``settings``.
+
+    Raises UpgradeRefused, Unreachable and urllib3's errors.
+    """
     key = generate_nonce()
     headers = HTTPHeaderDict(impersonation(settings))
     headers.extend({auth["key"]: auth["value"] for auth in settings.auth_settings().values()})
@@ -220,7 +227,8 @@ def connect(settings: Any, path: str, query: Sequence[tuple[str, str]], seconds:
             raise Refused(response.status, response.read(_BLOCK))
         if not isinstance(response.connection.sock, socket.socket):  # TLS within TLS, which always blocks
             raise Unreachable(
-                "Commands in pods cannot pass an https:// proxy.", "Use an http or socks5 proxy, or SSH."
+                "Commands in pods cannot go through an https:// proxy.",
+                "Use an http or socks5 proxy, or SSH.",
             )
         connection, response.connection.sock = response.connection.sock, None
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

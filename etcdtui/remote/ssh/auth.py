@@ -39,7 +39,8 @@ def _try(transport: paramiko.Transport, target: SshTarget, ring: KeyRing) -> Non
         cause = exc
     for name, key in ring.keys:
         tried.append(name)
-        asks = isinstance(key, AgentKey)  # perhaps its user, to confirm or to touch a security key
+        # The agent may ask its user to confirm, or to touch a security key.
+        asks = isinstance(key, AgentKey)
         transport.auth_timeout = max(usual, AGENT_TIMEOUT) if asks else usual
         try:
             more = transport.auth_publickey(target.user, key)
@@ -49,9 +50,9 @@ def _try(transport: paramiko.Transport, target: SshTarget, ring: KeyRing) -> Non
         except (paramiko.SSHException, EOFError, OSError) as exc:
             cause = exc
             if "timeout" in str(exc).lower():
+                hint = "The ssh-agent may be waiting for you to confirm or to touch a security key."
                 raise TimedOut(
-                    f"{target.name} does not answer while logging in as {target.user}.",
-                    "Or the ssh-agent waits for you, to confirm or to touch a security key." if asks else "",
+                    f"{target.name} does not answer while logging in as {target.user}.", hint if asks else ""
                 ) from exc
             if not transport.is_active():
                 break
@@ -59,7 +60,7 @@ def _try(transport: paramiko.Transport, target: SshTarget, ring: KeyRing) -> Non
         if not more:
             return
         raise AuthFailed(
-            f"{target.name} wants more than a key from {target.user}: {', '.join(more)}.",
+            f"{target.name} requires more than a key from {target.user}: {', '.join(more)}.",
             "Only public keys are supported. Ask for an account without a second factor.",
         )
     if ring.keys and not accepted and transport.is_active():
@@ -81,12 +82,13 @@ def _refused(
     accepted: list[str],
     cause: BaseException | None,
 ) -> AuthFailed | Unreachable:
-    what = f"with {', '.join(tried)}" if tried else "without a key, and there is none to offer"
+    what = f"with {', '.join(tried)}" if tried else "without a key (none is available)"
     detail = ""
     if accepted:
         detail = f"; it accepts {', '.join(accepted)}"
     elif not transport.is_active():
-        detail = f"; it hung up ({reason(cause, 'without a reason') if cause else 'without a reason'})"
+        error_text = reason(cause, "no reason given") if cause else "no reason given"
+        detail = f"; it closed the connection ({error_text})"
     hints = []
     if ring.locked:
         hints.append(
@@ -94,10 +96,10 @@ def _refused(
         )
     hints += ring.notes
     if not transport.is_active() and len(tried) > 3:
-        hints.append("Too many keys were offered: name one with IdentityFile and IdentitiesOnly yes.")
+        hints.append("Too many keys were offered. Select one with IdentityFile and IdentitiesOnly yes.")
     if not hints:
         hints.append(
-            f"Check that the key belongs to {target.user} there, or name another one "
+            f"Check that the key is authorized for {target.user} there, or specify another one "
             "(identity in the configuration, IdentityFile in ssh_config)."
         )
-    return AuthFailed(f"{target.name} does not let {target.user} in {what}{detail}.", " ".join(hints))
+    return AuthFailed(f"{target.name} refused the login of {target.user} {what}{detail}.", " ".join(hints))

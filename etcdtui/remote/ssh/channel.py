@@ -1,4 +1,4 @@
-"""One command over an SSH connection: both outputs are drained, and every wait has a limit."""
+"""Run one command over an SSH connection. Both outputs are drained, and every wait has a timeout."""
 
 from __future__ import annotations
 
@@ -15,14 +15,15 @@ from etcdtui.remote.ssh import paramiko_internals
 from etcdtui.remote.ssh.connection import Link
 
 BLOCK = 1024 * 1024
-"""Bytes read at once: paramiko moves the rest of its buffer with each read, so small reads are expensive."""
+"""How much to read at once. paramiko moves the rest of its buffer on every read, so small reads are slow."""
 
 PACKET = 32768
 TAKEN = 65536
-"""Largest packet sent and accepted, in bytes. OpenSSH sends packets above its default size if they are
-accepted; half as many packets save a fifth of the time on both sides, larger ones bring nothing more."""
+"""OpenSSH sends packets above its default size if the client accepts them. Halving the number of packets
+saves a fifth of the time on both sides, and even larger packets gain nothing.
+"""
 
-LEAST = 1.0  # seconds for a session to open, however little of the caller's time is left
+LEAST = 1.0  # seconds, however little of the caller's time is left
 
 
 class NoSession(Exception):
@@ -30,11 +31,11 @@ class NoSession(Exception):
 
 
 class Broken(Exception):
-    """The connection was dead before the command was sent. Nothing was run."""
+    """The connection had already been lost before the command was sent. Nothing was run."""
 
 
 class Exec:
-    """A command running over ``link``. At most one reader and one writer at the same time."""
+    """A command running over an SSH connection. One reader and one writer may use it at the same time."""
 
     def __init__(self, link: Link, name: str, channel: paramiko.Channel) -> None:
         self.link, self.name, self.channel = link, name, channel
@@ -42,7 +43,10 @@ class Exec:
 
     @classmethod
     def start(cls, link: Link, name: str, command: str, *, deadline: float, window: int) -> Exec:
-        """Open a channel and request ``command``. Raises NoSession, Broken, TimedOut or Unreachable."""
+        """Open a channel and start ``command``.
+
+        Raises SessionRefused, StaleConnection, TimedOut or Unreachable.
+        """
         # The login may have used up the time, which is no reason to give up the new connection.
         left = max(LEAST, deadline - time.monotonic())
         limit = min(left, link.transport.channel_timeout)
@@ -57,10 +61,10 @@ class Exec:
                     link.retired = True
                     raise TimedOut(
                         f"{name} accepts connections but does not answer: no session within {limit:.2g} s.",
-                        "Its sshd is frozen or the machine is overloaded; look at its console.",
+                        "Its sshd is frozen or the machine is overloaded. Check its console.",
                     ) from exc
                 if link.transport.is_active():
-                    # paramiko keeps one reason for all threads: of two refusals, one may come without any.
+                    # paramiko stores one reason for all threads, so one of two refusals may come without any.
                     raise NoSession("no reason given") from exc
                 raise Broken(str(exc)) from exc
             run = cls(link, name, channel)
@@ -68,12 +72,12 @@ class Exec:
                 channel.exec_command(command)
             except (paramiko.SSHException, EOFError, OSError) as exc:
                 if channel.exit_status != -1:
-                    return run  # some servers answer only after a short command has ended
+                    return run  # some servers reply only after a short command has exited
                 active = link.transport.is_active()
                 run.close()
                 if active:
                     raise Unreachable(
-                        f"{name} lets us in but refuses to run commands.",
+                        f"{name} accepts the login but refuses to run commands.",
                         "Check ForceCommand and the login shell of this account.",
                     ) from exc
                 if time.monotonic() - asked >= left:
@@ -87,7 +91,7 @@ class Exec:
         return bool(self.channel.eof_received or self.channel.closed)
 
     def wait(self, deadline: float) -> bool:
-        """Wait for output or the end; False if the deadline comes first."""
+        """Wait for output or end of file. Return False if the deadline comes first."""
         while True:
             if self.channel.recv_ready():
                 return True
@@ -100,18 +104,20 @@ class Exec:
             self._bell.wait(left)
 
     def take(self) -> tuple[bytes, bytes]:
-        """New bytes of standard output and standard error; never blocks. Raises Unreachable."""
+        """Return new bytes of standard output and standard error, without blocking. Raises Unreachable."""
         try:
             out = self.channel.recv(BLOCK) if self.channel.recv_ready() else b""
             err = self.channel.recv_stderr(BLOCK) if self.channel.recv_stderr_ready() else b""
         except (OSError, EOFError, paramiko.SSHException) as exc:
-            # Reading makes room, which paramiko tells the host: on a broken connection that fails.
+            # After a read, paramiko sends a window update to the host, which fails on a broken connection.
             raise self.broke() from exc
         return out, err
 
     def feed(self, data: memoryview) -> memoryview:
-        """Send as much as the window allows; returns the rest. Raises OSError if the channel or connection is
-        closed."""
+        """Send as much as the window allows and return the rest.
+
+        Raises OSError if the channel or the connection is closed.
+        """
         while len(data) and self.channel.send_ready():
             try:
                 sent = paramiko_internals.send(self.channel, bytes(data[:PACKET]))
@@ -130,9 +136,10 @@ class Exec:
             paramiko_internals.send_end(self.channel)
 
     def status(self, deadline: float) -> int | None:
-        """Exit code, after the end of the output; None while unknown. Raises Unreachable.
+        """Return the exit code once the output has ended, or None while it is unknown. Raises Unreachable.
 
-        The code may arrive before the last output: if the connection ends in between, the output is cut.
+        The code may arrive before the last output. If the connection closes in between, the output is
+        truncated.
         """
         if not self.channel.status_event.wait(max(0.0, deadline - time.monotonic())):
             return None
@@ -142,21 +149,21 @@ class Exec:
         return int(self.channel.exit_status)
 
     def broke(self) -> Unreachable:
-        """The error for a connection that ended during a command."""
+        """Return the error for a connection that closed during a command."""
         if self.link.given_up:
             return Unreachable(
-                f"A command on {self.name} was cut short: {self.link.given_up}.",
-                "Whether it came to its end there is not known.",
+                f"A command on {self.name} was interrupted: {self.link.given_up}.",
+                "It is unknown whether the command finished.",
             )
         cause = self.link.transport.get_exception()
+        detail = f" ({cause})" if cause and str(cause) else ""
         return Unreachable(
-            f"The SSH connection to {self.name} broke while a command was running"
-            f"{f' ({cause})' if cause and str(cause) else ''}.",
-            "Whether the command came to its end there is not known.",
+            f"The SSH connection to {self.name} broke while a command was running{detail}.",
+            "It is unknown whether the command finished.",
         )
 
     def close(self) -> None:
-        """Close the channel. Safe from any thread, and twice."""
+        """Close the channel. It is safe to call this twice, and from any thread."""
         with self.link.guard(1.0), contextlib.suppress(OSError, EOFError, paramiko.SSHException):
             self.channel.close()
 
@@ -182,20 +189,20 @@ class SshStream:
                 if not len(rest):
                     return
                 if time.monotonic() >= deadline:
-                    raise TimedOut(f"{self._run.name} took no more input within {timeout:g} s.")
+                    raise TimedOut(f"{self._run.name} accepted no more input within {timeout:g} s.")
                 time.sleep(0.005)  # paramiko cannot wait for window space without its own time limit
 
     def receive(self, timeout: float) -> bytes:
         deadline = time.monotonic() + timeout
         while True:
             if not self._run.wait(deadline):
-                raise TimedOut(f"{self._run.name} said nothing for {timeout:g} s.")
+                raise TimedOut(f"{self._run.name} sent no output for {timeout:g} s.")
             came = self._run.take()
             if out := self._frames.feed(*came):
                 return out
             if not any(came) and self._run.ended:
                 if self._run.channel.recv_ready() or self._run.channel.recv_stderr_ready():
-                    continue  # arrived between ``take`` and this check
+                    continue  # more arrived since ``read_output``
                 last = self._frames.end()
                 if self._closed or not self._run.channel.eof_received:
                     raise self._gone()
@@ -206,9 +213,9 @@ class SshStream:
 
     def status(self) -> int | None:
         channel = self._run.channel
-        return (
-            int(channel.exit_status) if channel.status_event.is_set() and channel.exit_status != -1 else None
-        )
+        if channel.status_event.is_set() and channel.exit_status != -1:
+            return int(channel.exit_status)
+        return None
 
     def close(self) -> None:
         with self._lock:
@@ -220,11 +227,11 @@ class SshStream:
 
     def _gone(self) -> EtcdTuiError:
         if self._closed:
-            return Unreachable(f"A command on {self._run.name} was ended: etcdtui let go of it.")
+            return Unreachable(f"A command on {self._run.name} was stopped by etcdtui.")
         if self._run.link.transport.is_active():
-            return Unreachable(f"The command on {self._run.name} ended.", self._last_words())
+            return Unreachable(f"The command on {self._run.name} has exited.", self._last_words())
         return self._run.broke()
 
     def _last_words(self) -> str:
         words = self.stderr().decode("utf-8", "replace").strip().splitlines()
-        return f"It said: {words[-1]}" if words else ""
+        return f"Its last error was: {words[-1]}" if words else ""

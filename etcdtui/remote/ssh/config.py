@@ -1,4 +1,4 @@
-"""SSH settings of a host: our configuration combined with the user's ssh_config into one SshTarget."""
+"""Combine etcdtui's configuration and the user's ssh_config into the SSH settings of a host."""
 
 from __future__ import annotations
 
@@ -27,16 +27,17 @@ _NOT_FOLLOWED = {
     "HostbasedAuthentication": ("no",),
     "VerifyHostKeyDNS": ("no", "false", "ask"),
 }
-"""Unsupported options that a login may depend on, with their neutral values."""
+"""Unsupported options that a login may depend on, with the values that have no effect."""
 
 
 @dataclass(frozen=True, slots=True)
 class SshTarget:
-    """Everything needed to log in to one host. Paths are expanded; files may be missing.
+    """Everything needed to log in to one host. Paths are expanded, but the files may be missing.
 
-    ``agent`` is the socket of the ssh-agent, or "" for none. ``jumps`` are the jump hosts in order.
-    ``certificates`` are those that ssh_config names; others are beside their keys. ``known_hosts_command``
-    prints further lines of known_hosts. ``notes`` are sentences about ignored options of ssh_config.
+    ``agent`` is the socket of the ssh-agent, or "" for none. ``jumps`` lists the jump hosts in order.
+    ``certificates`` are the ones named in ssh_config; others are found next to their keys.
+    ``known_hosts_command`` prints additional known_hosts lines. ``notes`` are messages about ignored
+    ssh_config options.
     """
 
     name: str
@@ -59,11 +60,11 @@ class SshTarget:
 
 
 def resolve(host: Host, options: SshOptions, *, ssh_g: Callable[..., Settings] | None = None) -> SshTarget:
-    """The target for ``host``: our configuration, then ssh_config, then OpenSSH's defaults. Raises
-    ConfigError.
+    """Return the target for ``host`` from etcdtui's configuration, then ssh_config, then OpenSSH's defaults.
 
-    ``ssh_g(name, file, address, user, port)`` gives ssh_config's settings; by default from ``ssh -G``,
-    cached. ``options.config`` "none" reads no ssh_config at all.
+    ``settings_reader(name, file, address, user, port)`` returns the settings from ssh_config. By default it
+    runs ``ssh -G`` and caches the result. If ``options.config`` is "none", no ssh_config is read at all.
+    Raises ConfigError.
     """
     return _resolve(host, options, ssh_g or read_settings, ())
 
@@ -73,7 +74,7 @@ def _resolve(
 ) -> SshTarget:
     for text in (host.name, host.address):
         if not text or text.startswith("-"):
-            raise ConfigError(f"{text!r} is no name of a host.")
+            raise ConfigError(f"{text!r} is not a valid host name.")
     user, port = host.user or options.user, host.port or options.port
     given: Settings = {}
     if options.config != "none":
@@ -127,7 +128,7 @@ def _jumps(
     text: str, options: SshOptions, ssh_g: Callable[..., Settings], seen: tuple[str, ...]
 ) -> tuple[SshTarget, ...]:
     if len(seen) > 8:
-        raise ConfigError(f"The ProxyJump of {seen[0]} goes in a circle: {' -> '.join(seen)}.")
+        raise ConfigError(f"The ProxyJump of {seen[0]} forms a loop: {' -> '.join(seen)}.")
     # Settings for the cluster's hosts (user, port, key) do not apply to a jump host.
     others = SshOptions(known_hosts=None, config=options.config)
     hops: list[SshTarget] = []
@@ -142,13 +143,15 @@ def _jumps(
         hop = _resolve(Host(name, name, int(number) if number else None, user or None), others, ssh_g, seen)
         if options.known_hosts:
             hop = replace(hop, known_hosts=(options.known_hosts, *hop.known_hosts))
-        # Only the first hop has jump hosts of its own; the others are reached through the one before.
-        hops += [*hop.jumps, replace(hop, jumps=())] if index == 0 else [replace(hop, jumps=())]
+        # Only the first hop uses its own jump hosts. The others are reached through the previous hop.
+        if index == 0:
+            hops += hop.jumps
+        hops.append(replace(hop, jumps=()))
     return tuple(hops)
 
 
 def _remembering(files: tuple[str, ...]) -> tuple[str, ...]:
-    """The user's files of known hosts; one of our own where ssh is to remember none."""
+    """Return the user's known_hosts files, or etcdtui's own if ssh is configured to keep none."""
     return files if any(f not in _NO_FILE for f in files) else (str(state_directory() / "known_hosts"),)
 
 
@@ -162,14 +165,14 @@ def _agent(setting: str) -> str:
 
 def _not_followed(given: Settings) -> list[str]:
     return [
-        f"{option} in ssh_config is not followed."
+        f"{option} in ssh_config is ignored."
         for option, usual in _NOT_FOLLOWED.items()
         if any(value not in usual for value in given.get(option.lower(), ())[:1])
     ]
 
 
 def _command(text: str, tokens: Mapping[str, str], name: str) -> tuple[str, ...]:
-    """KnownHostsCommand, which runs without a shell. Tokens of the presented key are filled in later."""
+    """Split KnownHostsCommand, which runs without a shell. Tokens for the host key are filled in later."""
     if text == "none":
         return ()
     try:
@@ -189,7 +192,7 @@ def _filled(text: str, tokens: Mapping[str, str]) -> str:
 
 
 def _tokens(target: SshTarget, name: str, jump: str, digest: str) -> Mapping[str, str]:
-    """The tokens that are known before a connection. ``digest``: %C, as ssh computes it."""
+    """Return the tokens that are known before connecting. ``connection_hash`` is %C as ssh computes it."""
     return {
         "%": "%",
         "h": target.address,
@@ -209,5 +212,5 @@ def _tokens(target: SshTarget, name: str, jump: str, digest: str) -> Mapping[str
 
 def _number(text: str, name: str) -> int:
     if not text.isdecimal() or not 0 < int(text) < 65536:
-        raise ConfigError(f"ssh_config gives {name} the port {text!r}, which is none.")
+        raise ConfigError(f"ssh_config gives {name} the invalid port {text!r}.")
     return int(text)

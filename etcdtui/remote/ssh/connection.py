@@ -1,4 +1,4 @@
-"""One SSH connection: its sockets, the host key check, the login, and its commands."""
+"""Open an SSH connection: create its sockets, check the host key, and log in."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ _WATCHDOG = Watchdog()
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """Time limits for each phase of a connection, in seconds, per hop."""
+    """The timeout in seconds for each phase of connecting to one hop."""
 
     tcp: float = 5.0
     banner: float = 8.0
@@ -53,8 +53,7 @@ class Limits:
 
 @dataclass(eq=False)
 class Link:
-    """One authenticated connection, with ``users`` of ``capacity``
-    channels open; ``retired``: no new ones."""
+    """An authenticated connection. Once it is ``retired``, no new channels are opened on it."""
 
     transport: paramiko.Transport
     below: list[Callable[[], None]]
@@ -62,7 +61,7 @@ class Link:
     capacity: int = 8
     retired: bool = False
     given_up: str = ""
-    """Reason for closing it ourselves, as a clause; empty if the other side did, or it is open."""
+    """Why etcdtui closed the connection, as a clause. Empty if it is open or the other side closed it."""
     _closing: threading.Lock = field(default_factory=threading.Lock)
 
     @property
@@ -70,7 +69,7 @@ class Link:
         return self.transport.is_active() and not self.retired
 
     def close(self) -> None:
-        """Close the connection and the ones below it. Safe from any thread, and twice."""
+        """Close the connection and its underlying layers. It is safe to call twice, and from any thread."""
         self.retired = True
         with self._closing:
             self.transport.close()
@@ -78,7 +77,7 @@ class Link:
 
     @contextlib.contextmanager
     def guard(self, seconds: float) -> Iterator[None]:
-        """Close the connection if the block takes longer, because some calls of paramiko have no timeout."""
+        """Close the connection if the block takes too long, because some paramiko calls have no timeout."""
 
         def bite() -> None:
             self.given_up = self.given_up or f"the host did not answer for {seconds:.2g} s"
@@ -92,10 +91,10 @@ class Link:
 
 
 def connect(target: SshTarget, limits: Limits, phase: Callable[[str], None]) -> Link:
-    """Connect, check the host key of every hop, log in. ``phase`` receives, as a clause, what is missing if
-    the current phase times out.
+    """Connect to ``target``, checking the host key and logging in at every hop.
 
-    Raises Unreachable (and its subclasses), AuthFailed, HostKeyUnknown, HostKeyChanged.
+    ``on_phase`` receives a clause that says what did not happen, for use if the current phase times out.
+    Raises Unreachable and its subclasses, AuthFailed, HostKeyUnknown or HostKeyChanged.
     """
     below: list[Callable[[], None]] = []
     hop = target
@@ -106,7 +105,7 @@ def connect(target: SshTarget, limits: Limits, phase: Callable[[str], None]) -> 
             sock = _socket(hop, limits, phase, below, via, before)
             via, before = _transport(hop, sock, limits, phase, below), hop.name
         assert via is not None
-        below.pop()  # the last transport belongs to the link itself
+        below.pop()  # the last transport is closed by the connection itself
         return Link(via, below)
     except BaseException as exc:
         _undo(below)
@@ -115,8 +114,8 @@ def connect(target: SshTarget, limits: Limits, phase: Callable[[str], None]) -> 
             exc.hint = " ".join(filter(None, (exc.hint, *hop.notes)))
         if isinstance(exc, AuthFailed) and hop is not target:
             exc.hint += (
-                f" ssh itself may do that login: keep one open with ControlMaster, and give {target.name} "
-                f"ProxyCommand ssh -W %h:%p {hop.name} in ssh_config instead of ProxyJump."
+                f" ssh itself may be able to log in. Keep a connection open with ControlMaster, and give "
+                f"{target.name} ProxyCommand ssh -W %h:%p {hop.name} in ssh_config instead of ProxyJump."
             )
         elif isinstance(exc, AuthFailed) and hop.user != "core":
             exc.hint += f" On OpenShift the user is core: core@{hop.name}."
@@ -124,7 +123,7 @@ def connect(target: SshTarget, limits: Limits, phase: Callable[[str], None]) -> 
 
 
 def _undo(below: list[Callable[[], None]]) -> None:
-    # From the bottom up, because closing a channel of a frozen connection could block.
+    # Close the lowest layer first, because closing a channel of a frozen connection could block.
     while below:
         with contextlib.suppress(Exception):
             below.pop(0)()
@@ -152,11 +151,12 @@ def _socket(
                 ) from exc
             raise ConnectionRefused(
                 f"The jump host {before} cannot reach {hop.address}:{hop.port}: {exc.text}.",
-                f"Check that {hop.name} runs and that {before} may reach it.",
+                f"Check that {hop.name} is running and that {before} is allowed to reach it.",
             ) from exc
         except (paramiko.SSHException, EOFError, OSError) as exc:
+            detail = reason(exc, "it closed the connection")
             raise TimedOut(
-                f"The jump host {before} did not reach {hop.address}:{hop.port}: {reason(exc, 'it hung up')}."
+                f"The jump host {before} did not reach {hop.address}:{hop.port}: {detail}."
             ) from exc
         below.append(channel.close)
         return channel
@@ -165,7 +165,7 @@ def _socket(
         command = ProxyCommand(hop.proxy_command)
         below.append(command.end)
         return command
-    phase(f"{hop.address}:{hop.port} took no connection")
+    phase(f"{hop.address}:{hop.port} did not accept a connection")
     sock = _tcp(hop, limits.tcp)
     below.append(sock.close)
     return sock
@@ -178,32 +178,32 @@ def _tcp(hop: SshTarget, timeout: float) -> socket.socket:
     families = _FAMILIES.get(hop.address_family, (socket.AF_INET, socket.AF_INET6))
     addresses = [(family, address) for family, address in _addresses(hop, timeout) if family in families]
     for number, (family, address) in enumerate(addresses):
-        # An address that drops packets leaves time for the others.
+        # Split the time, so that an address that drops packets leaves some for the others.
         left = (deadline - time.monotonic()) / (len(addresses) - number)
         try:
             return _connected(family, address, hop.bind_address, max(0.1, left))
         except OSError as exc:
             failures.append(exc)
-    # Of several addresses, the one that was reached says most about the host.
+    # With several addresses, a refusal says the most about the host, because it was reached.
     told = (ConnectionRefusedError, TimeoutError, OSError)
     failure = next((exc for kind in told for exc in failures if isinstance(exc, kind)), None)
     if isinstance(failure, TimeoutError):
         raise TimedOut(
             f"{where} does not answer: no TCP connection within {timeout:g} s.",
-            "The machine may be down, or a firewall drops the packets.",
+            "The machine may be down, or a firewall may be dropping the packets.",
         ) from failure
     if isinstance(failure, ConnectionRefusedError):
         raise ConnectionRefused(
-            f"{where} refuses the connection: nothing listens on that port.",
-            "The machine runs; is its sshd started, and is that its port?",
+            f"{where} refuses the connection: nothing is listening on that port.",
+            "The machine is up. Check that sshd is running and that the port is correct.",
         ) from failure
     if failure is None:
         raise Unreachable(
             f"{where} has no address that AddressFamily {hop.address_family} in ssh_config allows."
         )
-    reason = failure.strerror or str(failure)
+    detail = failure.strerror or str(failure)
     raise Unreachable(
-        f"{where} cannot be reached: {reason}.", "Check the network, VPN or route."
+        f"{where} cannot be reached: {detail}.", "Check the network, VPN or route."
     ) from failure
 
 
@@ -223,7 +223,7 @@ def _connected(family: int, address: tuple[object, ...], source: str, timeout: f
 
 
 def _addresses(hop: SshTarget, timeout: float) -> list[tuple[int, tuple[object, ...]]]:
-    """DNS lookup in a thread, because the system's resolver has no timeout."""
+    """Resolve the hop's address in a thread, because the system resolver has no timeout."""
     with contextlib.suppress(ValueError):
         number = ipaddress.ip_address(hop.address)
         family = socket.AF_INET if number.version == 4 else socket.AF_INET6
@@ -244,8 +244,9 @@ def _addresses(hop: SshTarget, timeout: float) -> list[tuple[int, tuple[object, 
     thread.start()
     thread.join(timeout)
     if failure:
+        detail = getattr(failure[0], "strerror", None) or failure[0]
         raise NameUnknown(
-            f"The name {hop.address} has no address ({getattr(failure[0], 'strerror', None) or failure[0]}).",
+            f"The name {hop.address} does not resolve ({detail}).",
             "Check its spelling and DNS, or give the host an address in the configuration.",
         ) from failure[0]
     if thread.is_alive() or not addresses:
@@ -278,51 +279,51 @@ def _transport(
         key = transport.get_remote_server_key()
     except IncompatiblePeer as exc:
         raise Unreachable(
-            f"{hop.name} speaks only SSH methods that are no longer accepted: {reason(exc)}.",
-            "Servers that know nothing newer than SHA-1 cannot be used; update its sshd.",
+            f"{hop.name} offers only SSH algorithms that are no longer accepted: {reason(exc)}.",
+            "Servers that support nothing newer than SHA-1 cannot be used. Update its sshd.",
         ) from exc
     except (paramiko.SSHException, EOFError, OSError) as exc:
         if command and (error_text := command.last_words()):
             raise Unreachable(
-                f"The ProxyCommand to {hop.name} gave no connection: {error_text}.",
+                f"The ProxyCommand to {hop.name} failed to connect: {error_text}.",
                 f"Try it by hand: ssh {hop.name}",
             ) from exc
         if time.monotonic() - started >= limits.banner - 0.2:
             raise silent(hop, f"no SSH greeting within {limits.banner:g} s") from exc
         raise Unreachable(
-            f"{hop.name} hung up before the login ({reason(exc, 'without a reason')}).",
-            "Its sshd may be overloaded (MaxStartups), starting, or no sshd at all.",
+            f"{hop.name} closed the connection before the login ({reason(exc, 'no reason given')}).",
+            "Its sshd may be overloaded (MaxStartups) or still starting, or that port may not be an sshd.",
         ) from exc
     check(key)
-    phase(f"{hop.name} did not decide on the login of {hop.user}")
+    phase(f"{hop.name} did not respond to the login of {hop.user}")
     ssh_auth.authenticate(transport, hop)
     transport.set_keepalive(15)
     return transport
 
 
 def silent(hop: SshTarget, what: str) -> TimedOut:
-    """The error for a host whose kernel accepts connections while its sshd does not answer."""
+    """Return the error for a host whose kernel accepts connections while its sshd does not answer."""
     return TimedOut(
         f"{hop.name} accepts connections but does not answer: {what}.",
-        "Its sshd is frozen or the machine is overloaded; look at its console.",
+        "Its sshd is frozen or the machine is overloaded. Check its console.",
     )
 
 
 def is_connection_error(exc: BaseException) -> bool:
-    """Whether a network or a server can cause it. Any other exception is a defect."""
+    """Return whether a network or a server can cause this exception. Any other exception is a bug."""
     return isinstance(exc, EtcdTuiError | paramiko.SSHException | EOFError | OSError)
 
 
 def as_error(exc: BaseException, name: str) -> EtcdTuiError:
-    """Convert the error of a broken connection into ours."""
+    """Convert the exception of a broken connection into an etcdtui error."""
     if isinstance(exc, EtcdTuiError):
         return exc
-    said = str(exc) or "the other side hung up"
-    return Unreachable(f"The SSH connection to {name} broke: {said}.", "etcdtui reconnects.")
+    said = str(exc) or "the other side closed it"
+    return Unreachable(f"The SSH connection to {name} broke: {said}.", "etcdtui will reconnect.")
 
 
 def _algorithms(key_types: tuple[str, ...]) -> tuple[str, ...]:
-    """The signature algorithms for key types of known_hosts."""
+    """List the signature algorithms for the given known_hosts key types."""
     names: list[str] = []
     for key_type in key_types:
         names += ("rsa-sha2-512", "rsa-sha2-256") if key_type == "ssh-rsa" else (key_type,)

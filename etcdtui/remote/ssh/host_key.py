@@ -1,4 +1,4 @@
-"""Check of a presented host key against all sources in ssh_config."""
+"""Check a presented host key against all the sources in ssh_config."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.revoked_keys import refuse_revoked
 from etcdtui.text import reason
 
-NOTES = 3  # most ignored lines of known_hosts that are listed with an unknown host key
+NOTES = 3  # about ignored known_hosts lines, shown with an unknown host key
 COMMAND_TIMEOUT = 10.0
 """Seconds for KnownHostsCommand, which may query a directory service."""
 
 
 class HostKeyCheck:
-    """Call it with the presented key. Raises HostKeyUnknown or HostKeyChanged."""
+    """A callable that checks the presented key. Raises HostKeyUnknown or HostKeyChanged."""
 
     def __init__(self, hop: SshTarget) -> None:
         self._hop = hop
@@ -43,8 +43,8 @@ class HostKeyCheck:
             fault = certificates.fault(*shown, alias or hop.address)
             if fault:
                 raise HostKeyChanged(
-                    f"{hop.name} shows a certificate of a known authority that does not count: {fault}.",
-                    "Ask who signs the certificates of your hosts for a new one.",
+                    f"{hop.name} presented an invalid certificate from a known CA: {fault}.",
+                    "Request a new one from whoever signs your host certificates.",
                 )
             return
         try:
@@ -55,7 +55,7 @@ class HostKeyCheck:
             raise
 
     def _commanded(self, why: str, key: paramiko.PKey | None = None) -> known_hosts.KnownHosts:
-        """The output of KnownHostsCommand, called with ``why`` and the key as ssh does."""
+        """Run KnownHostsCommand with the same tokens as ssh would, and parse its output."""
         hop = self._hop
         if not hop.known_hosts_command:
             return known_hosts.KnownHosts(())
@@ -72,7 +72,7 @@ class HostKeyCheck:
                 argv, capture_output=True, stdin=subprocess.DEVNULL, timeout=COMMAND_TIMEOUT
             )
         except (OSError, subprocess.TimeoutExpired) as exc:
-            return known_hosts.KnownHosts((), (f"KnownHostsCommand told nothing: {reason(exc)}.",))
+            return known_hosts.KnownHosts((), (f"KnownHostsCommand failed: {reason(exc)}.",))
         return known_hosts.parse(done.stdout, "KnownHostsCommand")
 
 
@@ -86,4 +86,4 @@ def _signer(hop: SshTarget, shown: tuple[str, bytes]) -> bytes:
     try:
         return certificates.signer(*shown)
     except ValueError as exc:
-        raise HostKeyChanged(f"{hop.name} shows a certificate that cannot be read: {reason(exc)}.") from exc
+        raise HostKeyChanged(f"{hop.name} presented an unreadable certificate: {reason(exc)}.") from exc

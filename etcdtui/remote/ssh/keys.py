@@ -1,4 +1,4 @@
-"""Keys and certificates for the login: from files and the ssh-agent, in OpenSSH's order."""
+"""Collect the keys and certificates for a login from files and the ssh-agent, in OpenSSH's order."""
 
 from __future__ import annotations
 
@@ -23,9 +23,9 @@ from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.paramiko_internals import Agent
 from etcdtui.text import reason
 
-# The agent may ask its user to confirm (ssh-add -c), so it has more time than a machine.
+# The agent may ask its user to confirm (ssh-add -c), so this allows time for a person to react.
 AGENT_TIMEOUT = 30.0
-_MAGIC = b"openssh-key-v1\0"  # begins a private key of OpenSSH, before its public half
+_MAGIC = b"openssh-key-v1\0"  # starts an OpenSSH private key, before its public part
 
 
 _PKCS8 = b"-----BEGIN PRIVATE KEY-----"
@@ -38,7 +38,7 @@ _KINDS: dict[type, type[paramiko.PKey]] = {
 
 
 class AgentCertificate(AgentKey):
-    """A certificate in the agent, perhaps without its bare key, which paramiko would request."""
+    """A certificate in the agent. The agent may lack the plain key, which paramiko would ask for."""
 
     def __init__(self, held: AgentKey) -> None:
         super().__init__(held.agent, held.blob, held.comment)
@@ -50,7 +50,7 @@ class AgentCertificate(AgentKey):
 
 @dataclass
 class KeyRing:
-    """The keys to try, each with its name for the user, and the reasons for skipping others."""
+    """The keys to try, each with a display name, and the reasons why others were skipped."""
 
     keys: list[tuple[str, paramiko.PKey]] = field(default_factory=list)
     locked: list[str] = field(default_factory=list)
@@ -58,7 +58,10 @@ class KeyRing:
 
 
 def open_agent(path: str) -> tuple[Agent | None, str]:
-    """The ssh-agent at ``path`` (None if empty), or a sentence with the reason why it is unusable."""
+    """Return the ssh-agent at ``path`` and "", or None and a message that says why it is unusable.
+
+    An empty path gives None and no message.
+    """
     if not path:
         return None, ""
     try:
@@ -68,9 +71,11 @@ def open_agent(path: str) -> tuple[Agent | None, str]:
 
 
 def key_ring(target: SshTarget, agent: Agent | None) -> KeyRing:
-    """Certificates first, then bare keys: configured keys held by the agent, its other keys, then files.
+    """Collect the keys to try, in order.
 
-    Files come before the agent's other keys if it holds none of the configured ones, to use few attempts.
+    Certificates come first, followed by the configured keys that the agent holds, the agent's other keys, and
+    the key files. If the agent holds none of the configured keys, the files come before its other keys, to
+    save login attempts.
     """
     ring = KeyRing()
     held: tuple[AgentKey, ...] = agent.get_keys() if agent else ()
@@ -87,7 +92,7 @@ def key_ring(target: SshTarget, agent: Agent | None) -> KeyRing:
         if not os.path.exists(path):
             continue
         if path.endswith(".pub") and blob:
-            ring.notes.append(f"{_short(path)} is a public key, and no ssh-agent here holds its private one.")
+            ring.notes.append(f"{_short(path)} is a public key, and its private key is not in the ssh-agent.")
             continue
         try:
             key = _private(path)
@@ -98,9 +103,7 @@ def key_ring(target: SshTarget, agent: Agent | None) -> KeyRing:
             ring.locked.append(_short(path))
         except UnsupportedAlgorithm:
             name = _short(path)
-            ring.notes.append(
-                f"{name} is for a security key, which the ssh-agent has to ask: run ssh-add {name}."
-            )
+            ring.notes.append(f"{name} is for a security key, which needs the ssh-agent: run ssh-add {name}.")
         except (OSError, ValueError, paramiko.SSHException, UnknownKeyType) as exc:
             ring.notes.append(f"The key {_short(path)} cannot be used: {reason(exc)}.")
     certificates = _certificates(target, [*named, *from_files, *((key.comment, key) for key in held)], ring)
@@ -114,7 +117,8 @@ def key_ring(target: SshTarget, agent: Agent | None) -> KeyRing:
                     certificates.append((name, AgentCertificate(key)))
             elif key.blob not in used:
                 others.append((name, key))
-    plain = [*named, *others, *from_files] if not from_files or named else [*from_files, *others]
+    files_first = bool(from_files) and not named
+    plain = [*from_files, *others] if files_first else [*named, *others, *from_files]
     ring.keys = [*certificates, *plain]
     return ring
 
@@ -122,7 +126,10 @@ def key_ring(target: SshTarget, agent: Agent | None) -> KeyRing:
 def _certificates(
     target: SshTarget, keys: list[tuple[str, paramiko.PKey]], ring: KeyRing
 ) -> list[tuple[str, paramiko.PKey]]:
-    """Certificates from files, each with its key. As in ssh, those beside keys only if none is configured."""
+    """Load the certificate files, each paired with its key.
+
+    As in ssh, the certificates next to the keys are used only if none is configured.
+    """
     beside = [f"{path.removesuffix('.pub')}-cert.pub" for path in target.identities]
     certificates: list[tuple[str, paramiko.PKey]] = []
     for path in target.certificates or beside:
@@ -138,7 +145,7 @@ def _certificates(
             (key for _, key in keys if key.asbytes() == wanted and "-cert-" not in key.get_name()), None
         )
         if signer is None:
-            ring.notes.append(f"The certificate {_short(path)} has no key here that it is for.")
+            ring.notes.append(f"The certificate {_short(path)} has no matching key here.")
             continue
         if isinstance(signer, AgentKey):  # an AgentKey cannot be copied
             certified: paramiko.PKey = AgentKey(signer.agent, signer.blob, signer.comment)
@@ -150,20 +157,20 @@ def _certificates(
 
 
 def _private(path: str) -> paramiko.PKey:
-    """The key of a file, also in PKCS #8, as openssl writes it, which paramiko does not read."""
+    """Load a private key file, including the PKCS #8 format of openssl that paramiko cannot read."""
     data = Path(path).read_bytes()
     if _PKCS8 not in data:
         return paramiko.PKey.from_path(path)
     loaded = serialization.load_pem_private_key(data, None)
     kind = next((ours for theirs, ours in _KINDS.items() if isinstance(loaded, theirs)), None)
     if kind is None:
-        raise ValueError("ssh knows no keys of its kind")
+        raise ValueError("ssh does not support this key type")
     form = (serialization.Encoding.PEM, serialization.PrivateFormat.OpenSSH, serialization.NoEncryption())
     return kind.from_private_key(io.StringIO(loaded.private_bytes(*form).decode()))
 
 
 def _public(path: str) -> bytes | None:
-    """The public key: from the file beside the private one, or from that itself, which may be encrypted."""
+    """Return the public key from the .pub file, or else from the private key file, even if encrypted."""
     try:
         words = Path(path.removesuffix(".pub") + ".pub").read_text(encoding="utf-8").split()
         return base64.b64decode(words[1], validate=True)

@@ -1,7 +1,7 @@
-"""Known_hosts files: reading, comparing, and adding a key at the user's explicit request.
+"""Read known_hosts files, compare host keys, and add a key at the user's explicit request.
 
-Supports hashed names, lists, ``[host]:port``, wildcards, negation, ``@revoked`` and ``@cert-authority``. Host
-keys are compared strictly; only ``trust`` adds one.
+Hashed names, lists, ``[host]:port``, wildcards, negation, ``@revoked`` and ``@cert-authority`` are supported.
+Host keys are compared strictly, and only ``trust_host_key`` adds one.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from etcdtui.errors import ConfigError, HostKeyChanged, HostKeyUnknown
 from etcdtui.text import clean
 
 LARGEST = 64 * 1024 * 1024
-"""Largest known_hosts file, in bytes: 150 000 hosts."""
+"""The size limit of a known_hosts file, which is enough for 150,000 hosts."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,10 +37,10 @@ class Entry:
     blob: bytes
     revoked: bool = False
     authority: bool = False
-    """The key signs host certificates and is no host key itself."""
+    """Whether the key signs host certificates instead of being a host key itself."""
 
     def covers(self, name: str) -> bool:
-        """Whether this line applies to ``name`` (a host, or ``[host]:port``)."""
+        """Return whether this line applies to ``name``, which is a host or ``[host]:port``."""
         name = name.lower()
         if self.names.startswith("|1|"):
             return _hashed(self.names, name)
@@ -56,50 +56,50 @@ class Entry:
 
 @dataclass(frozen=True, slots=True)
 class KnownHosts:
-    """All entries of several files, in order, and sentences about ignored lines."""
+    """The entries of several files, in order, and messages about ignored lines."""
 
     entries: tuple[Entry, ...]
     notes: tuple[str, ...] = ()
 
     def with_(self, other: KnownHosts) -> KnownHosts:
-        """The entries of both."""
+        """Return a new collection with the entries and notes of both."""
         return KnownHosts(self.entries + other.entries, self.notes + other.notes)
 
     def of(self, name: str) -> tuple[Entry, ...]:
-        """The keys of ``name``."""
+        """Return the host keys of ``name``, without revoked keys and CAs."""
         return tuple(e for e in self.entries if not e.revoked and not e.authority and e.covers(name))
 
     def authorities(self, address: str, port: int, alias: str = "") -> tuple[bytes, ...]:
-        """The authorities trusted for this host's certificates."""
+        """Return the keys of the CAs that are trusted for this host's certificates."""
         names = {label(address, port, alias), alias or address}
         return tuple(e.blob for e in self.entries if e.authority and any(e.covers(name) for name in names))
 
     def key_types(self, address: str, port: int, alias: str = "") -> tuple[str, ...]:
-        """Known key types of this host, to request one of them from the server."""
+        """List the known key types of this host, so that one of them can be requested from the server."""
         entries = self.of(label(address, port, alias)) or (() if alias else self.of(address))
         return tuple(dict.fromkeys(e.key_type for e in entries))
 
     def refuse_revoked(
         self, address: str, port: int, key_type: str, keys: Sequence[bytes], *, alias: str = ""
     ) -> None:
-        """Return if none of the presented ``keys`` is marked as revoked. Raises HostKeyChanged."""
+        """Raise HostKeyChanged if any of the presented ``keys`` is marked as revoked."""
         name = label(address, port, alias)
         for entry in self.entries:
             if entry.revoked and entry.blob in keys and (entry.covers(name) or entry.covers(address)):
                 raise HostKeyChanged(
-                    f"{name} shows an SSH host key that is marked as revoked: {key_type} "
+                    f"{name} presented an SSH host key that is marked as revoked: {key_type} "
                     f"{fingerprint(entry.blob)} ({entry.file}, line {entry.line}).",
                     "Do not connect: that key may be stolen. Ask the owner of this host.",
                 )
 
     def check(self, address: str, port: int, key_type: str, blob: bytes, *, alias: str = "") -> None:
-        """Return if the presented key is the known one. Raises HostKeyUnknown or HostKeyChanged."""
+        """Check that the presented key is the known one. Raises HostKeyUnknown or HostKeyChanged."""
         self.refuse_revoked(address, port, key_type, (blob,), alias=alias)
         name = label(address, port, alias)
         entries = self.of(name)
         if any(e.blob == blob for e in entries):
             return
-        # As in ssh, a key known for the host without its port counts only where none is known with it.
+        # As in ssh, a key listed without a port counts only if no key is listed with this port.
         if not entries and not alias and any(e.blob == blob for e in self.of(address)):
             return
         if not entries:
@@ -107,7 +107,7 @@ class KnownHosts:
             raise HostKeyUnknown(address, port, key_type, fingerprint(blob), line)
         old = next((e for e in entries if e.key_type == key_type), entries[0])
         raise HostKeyChanged(
-            f"{name} shows another SSH host key than the known one: {key_type} {fingerprint(blob)} "
+            f"{name} presented a different SSH host key than the known one: {key_type} {fingerprint(blob)} "
             f"instead of {old.key_type} {fingerprint(old.blob)} ({old.file}, line {old.line}).",
             "If the machine was rebuilt, compare the fingerprint on its console, then run: "
             f"ssh-keygen -R '{name}' -f {old.file}. If it was not rebuilt, do not "
@@ -116,7 +116,7 @@ class KnownHosts:
 
 
 def read(files: Iterable[str]) -> KnownHosts:
-    """Read known_hosts files; a missing one is empty, an unreadable one is mentioned in ``notes``."""
+    """Read known_hosts files. A missing file is skipped, and an unreadable one is listed in ``notes``."""
     entries = KnownHosts(())
     for file in files:
         try:
@@ -144,13 +144,13 @@ def parse(data: bytes, file: str) -> KnownHosts:
             continue
         marker = words.pop(0).lower() if words[0].startswith("@") else ""
         if marker not in ("", "@revoked", "@cert-authority"):
-            notes.append(f"{file}, line {number}: {clean(marker, 40)} is not known and was left out.")
+            notes.append(f"{file}, line {number} has the unknown marker {clean(marker, 40)} and was ignored.")
             continue
         try:
             names, key_type, text_key = words[:3]
             blob = base64.b64decode(text_key, validate=True)
         except (ValueError, binascii.Error):
-            notes.append(f"{file}, line {number} is no host key and was left out.")
+            notes.append(f"{file}, line {number} is not a host key and was ignored.")
             continue
         revoked, authority = marker == "@revoked", marker == "@cert-authority"
         entries.append(Entry(file, number, names, key_type, blob, revoked, authority))
@@ -180,12 +180,12 @@ def trust(unknown: HostKeyUnknown, file: Path) -> None:
 
 
 def fingerprint(blob: bytes) -> str:
-    """``SHA256:…`` as ssh-keygen -l prints it."""
+    """Return ``SHA256:…`` as ``ssh-keygen -l`` prints it."""
     return "SHA256:" + base64.b64encode(hashlib.sha256(blob).digest()).decode().rstrip("=")
 
 
 def label(address: str, port: int, alias: str = "") -> str:
-    """The name of a host in known_hosts."""
+    """Return the name under which a host is listed in known_hosts."""
     return alias or (address if port == 22 else f"[{address}]:{port}")
 
 
@@ -202,5 +202,6 @@ def _hashed(names: str, name: str) -> bool:
 def _glob(pattern: str, name: str) -> bool:
     if "*" not in pattern and "?" not in pattern:
         return pattern == name
-    parts = (".*" if c == "*" else "." if c == "?" else re.escape(c) for c in pattern)
+    wildcards = {"*": ".*", "?": "."}
+    parts = (wildcards.get(char) or re.escape(char) for char in pattern)
     return re.fullmatch("".join(parts), name) is not None

@@ -1,4 +1,4 @@
-"""Every use of what paramiko does not promise, each with its reason. Check them before raising its pin."""
+"""Every use of paramiko's private API, each with its reason. Check them before upgrading paramiko."""
 
 from __future__ import annotations
 
@@ -17,8 +17,11 @@ REKEY_BYTES = 2**36
 
 
 class Transport(paramiko.Transport):
-    """paramiko's Transport, which requests a host certificate only if an authority is known for the host,
-    and knows at once when the connection has ended."""
+    """A paramiko Transport with two fixes.
+
+    It requests a host certificate only if a CA is known for the host, and it notices at once when the
+    connection has closed.
+    """
 
     def __init__(self, sock: socket.socket | paramiko.Channel, certified: bool) -> None:
         super().__init__(sock)
@@ -26,8 +29,8 @@ class Transport(paramiko.Transport):
         self.packetizer.REKEY_BYTES = REKEY_BYTES
 
     def is_active(self) -> bool:
-        # paramiko closes the channels of a dead connection before it calls the connection inactive. A command
-        # that was cut short would look ended in between.
+        # paramiko closes the channels of a lost connection before it marks the connection inactive. In
+        # between, an interrupted command would appear to have finished.
         return super().is_active() and self in _active_threads
 
     @property
@@ -49,30 +52,30 @@ class Bell(threading.Event):
 
 
 def prepare_channel(channel: paramiko.Channel) -> Bell:
-    """Mend the races of a new channel; returns a bell that either output rings."""
-    # paramiko would clear one event for both when one output is empty, while the other may not be.
+    """Fix the race conditions of a new channel, and return an event that is set by either output."""
+    # paramiko would clear a shared event when one output is empty, even if the other is not.
     bell = Bell()
     channel.in_buffer.set_event(bell)
     channel.in_stderr_buffer.set_event(bell)
     # paramiko clears this event after it saw the channel open. If the connection ends in between,
     # it waits forever for an answer to the command.
     channel.event = Bell()
-    # paramiko builds a message under this lock but sends it afterwards, so its answer to the host's close
-    # can go out first. sshd then ends the connection, with all commands on it. Reentrant, the lock can be
-    # held until the message is sent.
+    # paramiko builds a message under this lock but sends it afterwards, so its reply to the host's close
+    # can go out first. sshd then drops the connection, with all commands on it. A reentrant lock lets us
+    # hold it until the message is sent.
     channel.lock = threading.RLock()  # type: ignore[assignment]
     channel.out_buffer_cv = threading.Condition(channel.lock)
     return bell
 
 
 def send(channel: paramiko.Channel, data: bytes) -> int:
-    """As ``Channel.send``, but never after the channel's close."""
+    """Call ``Channel.send`` so that the data cannot be sent after the channel's close message."""
     with channel.lock:
         return channel.send(data)
 
 
 def send_end(channel: paramiko.Channel) -> None:
-    """As ``Channel.shutdown_write``, but never after the channel's close."""
+    """Call ``Channel.shutdown_write`` so that the EOF cannot be sent after the channel's close message."""
     with channel.lock:
         channel.shutdown_write()
 
@@ -96,7 +99,10 @@ class Agent(AgentSSH):
 
 
 def confine_match_exec() -> None:
-    """paramiko runs ``Match exec`` of ssh_config by invoke, with our keyboard and screen and no timeout."""
+    """Run the ``Match exec`` commands of ssh_config without a terminal and with a timeout.
+
+    paramiko would run them through invoke, with our keyboard and screen and no timeout.
+    """
 
     def run(command: str, **_: object) -> SimpleNamespace:
         try:

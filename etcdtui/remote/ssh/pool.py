@@ -1,4 +1,7 @@
-"""Pool of connections to one host: opened on demand, shared, replaced if dead; pauses after failures."""
+"""A pool of connections to one host.
+
+Connections are opened on demand, shared, and replaced when they break. The pool backs off after failures.
+"""
 
 from __future__ import annotations
 
@@ -11,20 +14,23 @@ from etcdtui.errors import AuthFailed, EtcdTuiError, HostKeyChanged, TimedOut, U
 from etcdtui.remote.ssh.connection import Link, as_error, is_connection_error
 from etcdtui.text import counted
 
-ENDED = "etcdtui let go of that host"
-"""Reason for calls that end because the program, or the cluster's screen, closes."""
+ENDED = "etcdtui has disconnected from that host"
+"""The reason given for calls that fail because the program or the cluster's screen is closing."""
 
 PAUSES = (1.0, 2.0, 4.0, 8.0, 15.0)
-"""Seconds before the next attempt after the first, second … failed one."""
+"""Seconds to wait after the first failed attempt, the second, and so on."""
 TURNED_AWAY = 120.0
-"""Seconds after a refused login: repeated failures can get an address banned."""
+"""Seconds to wait after a refused login, because repeated failures can get an address banned."""
 
 log = logging.getLogger(__name__)
 
 
 class Pool:
-    """At most ``most`` connections, opened by ``connect(phase)`` in a thread with its own limits, so that a
-    caller's short timeout does not abort an attempt that others wait for."""
+    """Holds up to ``max_connections`` connections.
+
+    ``connect(on_phase)`` opens them in a thread with its own timeouts, so that one caller's short timeout
+    does not abort an attempt that others are waiting for.
+    """
 
     def __init__(self, name: str, connect: Callable[[Callable[[str], None]], Link], most: int = 3) -> None:
         self.name, self._connect, self._most = name, connect, most
@@ -38,20 +44,21 @@ class Pool:
         self._closed = False
 
     def reconnect_now(self) -> None:
-        """Forget earlier failures: the next call tries at once."""
+        """Forget earlier failures, so that the next call tries at once."""
         with self._changed:
             self._failures, self._retry_at, self._failure = 0, 0.0, None
 
     def acquire(self, deadline: float, *, alone: bool = False) -> Link:
-        """A connection with room for one more channel. Return it with ``release``.
+        """Return a connection that has capacity for one more channel. Give it back with ``release``.
 
-        ``alone``: one without other channels, now and later, unless no further connection can be made.
+        With ``exclusive``, no other channel shares the connection, now or later, unless no further connection
+        can be opened.
         """
         started = time.monotonic()
         with self._changed:
             while True:
                 if self._closed:
-                    raise Unreachable(f"Nothing was asked of {self.name}: {ENDED}.")
+                    raise Unreachable(f"Nothing was run on {self.name}: {ENDED}.")
                 self._sweep()
                 now = time.monotonic()
                 more = self._connecting or (len(self._links) < self._most and now >= self._retry_at)
@@ -75,7 +82,7 @@ class Pool:
                 self._changed.wait(until - now)
 
     def release(self, link: Link) -> None:
-        """Return a channel's place on ``link``; an unused retired connection is closed."""
+        """Give back a channel slot. A retired connection is closed once it is unused."""
         with self._changed:
             link.users -= 1
             if link.users <= 0:
@@ -84,18 +91,18 @@ class Pool:
             self._changed.notify_all()
 
     def refused(self, link: Link) -> None:
-        """Release ``link`` after the host refused a channel, and lower its capacity."""
+        """Release a connection on which the host refused a channel, and lower its capacity."""
         with self._changed:
             link.users -= 1
             if link.users > 0:
                 link.capacity = link.users
             else:
-                link.retired = True  # sessions of commands that are still running use it up
+                link.retired = True  # abandoned commands still occupy its sessions
             self._sweep()
             self._changed.notify_all()
 
     def close(self) -> None:
-        """Close all connections; calls under way end with an error."""
+        """Close all connections. Calls in progress fail with an error."""
         with self._changed:
             self._closed = True
             links, self._links = self._links, []
@@ -144,11 +151,11 @@ class Pool:
         if alive:
             count = sum(link.users for link in self._links)
             return TimedOut(
-                f"{self.name} is still busy with {counted(count, 'other command')} of etcdtui: none ended "
-                f"within {seconds:.2g} s.",
-                "Commands that hang on that host block the others. Look there at what they wait for.",
+                f"{self.name} is still busy with {counted(count, 'other command')} from etcdtui: none "
+                f"finished within {seconds:.2g} s.",
+                "Commands that hang on that host block the others. Check what they are waiting for.",
             )
         return TimedOut(
             f"{self.name} does not answer: {self._phase} within {seconds:.2g} s.",
-            "Look whether the machine runs, how loaded it is, and at the way to it.",
+            "Check that the machine is up, how loaded it is, and the network path to it.",
         )

@@ -11,11 +11,11 @@ import threading
 
 from etcdtui.text import clean
 
-KEPT = 2000  # bytes of standard error that are kept
+KEPT = 2000
 
 
 class ProxyCommand:
-    """The command runs in its own process group until ``end``; ``socket`` is our side of it."""
+    """Runs the command in its own process group until ``close``. ``socket`` is our end of the connection."""
 
     def __init__(self, command: str) -> None:
         self.socket, theirs = socket.socketpair()
@@ -33,7 +33,7 @@ class ProxyCommand:
         self._listener.start()
 
     def last_words(self) -> str:
-        """The last line of standard error if the command failed; else empty."""
+        """Return the last line of standard error if the command failed, and otherwise an empty string."""
         try:
             if self._process.wait(0.5) == 0:
                 return ""
@@ -41,10 +41,10 @@ class ProxyCommand:
             return ""
         self._listener.join(0.5)
         lines = self._said.decode("utf-8", "replace").strip().splitlines()
-        return clean(lines[-1], 300).rstrip(".") if lines else f"it ended with {self._process.returncode}"
+        return clean(lines[-1], 300).rstrip(".") if lines else f"it exited with {self._process.returncode}"
 
     def end(self) -> None:
-        """End the command and its children."""
+        """Terminate the command and its children."""
         self.socket.close()
         with contextlib.suppress(ProcessLookupError, PermissionError):
             os.killpg(self._process.pid, signal.SIGTERM)

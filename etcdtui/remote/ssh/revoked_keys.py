@@ -1,4 +1,4 @@
-"""RevokedHostKeys of ssh_config: a list of keys, or a KRL made by ssh-keygen."""
+"""Check host keys against RevokedHostKeys in ssh_config: a list of keys, or a KRL made by ssh-keygen."""
 
 from __future__ import annotations
 
@@ -18,23 +18,24 @@ KRL = b"SSHKRL\n\0"
 
 
 def refuse_revoked(file: str, host: str, shown: tuple[str, bytes], keys: Sequence[bytes]) -> None:
-    """Return if ``file`` revokes none of the presented keys of ``host``. Raises HostKeyChanged.
+    """Raise HostKeyChanged if ``file`` revokes any of the keys that ``host`` presented.
 
-    ``shown`` is the type and the bytes of the key or certificate, ``keys`` are the keys in it: its own, and
-    the one that signed it. An unreadable file refuses every host, as in ssh, because it may revoke this one.
+    ``presented`` is the type and the bytes of the key or certificate. ``keys`` holds the host's own key and
+    the one that signed it. As in ssh, an unreadable file rejects every host, because it might revoke this
+    one.
     """
     try:
         data = read_bytes(Path(file), LARGEST)
         revoked = _in_krl(file, shown) if data.startswith(KRL) else _in_list(decoded(data), keys)
     except (OSError, ValueError, subprocess.TimeoutExpired) as exc:
         raise HostKeyChanged(
-            f"Whether the SSH host key of {host} is revoked cannot be told: RevokedHostKeys {file} cannot be "
+            f"Cannot check whether the SSH host key of {host} is revoked: RevokedHostKeys {file} cannot be "
             f"read ({reason(exc)}).",
-            "Correct that file or its line in ssh_config; until then ssh, too, refuses every host.",
+            "Correct that file or its line in ssh_config. Until then, ssh also rejects every host.",
         ) from exc
     if revoked:
         raise HostKeyChanged(
-            f"{host} shows an SSH host key that is revoked by {file}: {shown[0]}.",
+            f"{host} presented an SSH host key that is revoked by {file}: {shown[0]}.",
             "Do not connect: that key may be stolen. Ask the owner of this host.",
         )
 
@@ -48,7 +49,7 @@ def _in_list(text: str, keys: Sequence[bytes]) -> bool:
         try:
             revoked = base64.b64decode(words[1], validate=True) in keys or revoked
         except (IndexError, binascii.Error) as exc:
-            raise ValueError(f"line {number} is no public key") from exc
+            raise ValueError(f"line {number} is not a public key") from exc
     return revoked
 
 

@@ -17,11 +17,11 @@ from etcdtui.remote.ssh.pool import Pool
 
 RUN_WINDOW = 2 * 1024 * 1024
 STREAM_WINDOW = 8 * 1024 * 1024
-"""Window size per channel, in bytes. 8 MiB is enough for a backup at 20 ms; more costs sshd CPU."""
+"""The window size per channel. 8 MiB is enough for a backup at 20 ms latency, and more costs sshd CPU."""
 
 
 class SshRunner:
-    """One host over SSH. Connects at the first call; all methods may be called from any thread."""
+    """Runs commands on one host over SSH. It connects at the first call. All methods are thread-safe."""
 
     def __init__(self, target: SshTarget, *, limits: Limits | None = None, connections: int = 3) -> None:
         self.target = target
@@ -34,15 +34,16 @@ class SshRunner:
         return self.target.name
 
     def reconnect(self) -> None:
-        """Forget earlier failures: the next call tries at once."""
+        """Forget earlier failures, so that the next call tries at once."""
         self._pool.reconnect_now()
 
     def run(
         self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"", limit: int = OUTPUT_LIMIT
     ) -> Completed:
-        """Run a command to its end. The host itself ends it after ``timeout``.
+        """Run a command to completion. The host itself kills it after ``timeout``.
 
-        ``status`` -1 means killed by a signal. Raises also UnexpectedOutput beyond ``limit`` bytes of output.
+        A ``status`` of -1 means that a signal killed it. Also raises UnexpectedOutput if the output exceeds
+        ``limit`` bytes.
         """
         deadline = time.monotonic() + timeout
 
@@ -84,7 +85,7 @@ class SshRunner:
                 raise
         raise Unreachable(
             f"{self.host} refuses further sessions: {refusal}.",
-            "Its sshd allows too few (MaxSessions), or commands that hang there use them up.",
+            "Its sshd allows too few (MaxSessions), or hung commands are using them up.",
         ) from refusal
 
     def _connect(self, phase: Callable[[str], None]) -> Link:
@@ -100,13 +101,13 @@ class SshRunner:
 
 
 def _probe(link: Link, name: str, timeout: float) -> bool:
-    """The result of ``wrap.PROBE`` on the host."""
+    """Return whether ``TIMEOUT_PROBE_COMMAND`` succeeds on the host."""
     deadline = time.monotonic() + timeout
     try:
         run = Exec.start(link, name, shlex.join(wrap.PROBE), deadline=deadline, window=RUN_WINDOW)
     except (NoSession, Broken) as exc:
         raise Unreachable(
-            f"{name} lets us in but gives no session: {exc}.", "Check MaxSessions there."
+            f"{name} accepts the login but refuses to open a session: {exc}.", "Check MaxSessions there."
         ) from exc
     try:
         return _finish(run, wrap.PROBE, b"", deadline, timeout, OUTPUT_LIMIT).ok
@@ -117,7 +118,7 @@ def _probe(link: Link, name: str, timeout: float) -> bool:
 def _finish(
     run: Exec, argv: tuple[str, ...], stdin: bytes, deadline: float, timeout: float, limit: int
 ) -> Completed:
-    """Send the input and read the output until the command ends."""
+    """Send the input and read the output until the command exits."""
     capture = Capture(run.name, argv, limit)
     rest: memoryview | None = memoryview(stdin)
     late = slow(run.name, argv, timeout)
@@ -126,11 +127,12 @@ def _finish(
         while True:
             if rest is not None:
                 rest = _feed(run, rest)
-            if (now := time.monotonic()) >= end:
-                if end != deadline:
+            now = time.monotonic()
+            if now >= end:
+                if end != deadline:  # the grace period is over, too
                     raise late
                 end = now + MOMENT
-            # With input left to send, poll: no event signals new window space.
+            # Poll while there is input left to send, because no event signals new window space.
             if not run.wait(min(end, now + 0.01) if rest is not None else end):
                 continue
             out, err = run.take()
@@ -139,17 +141,18 @@ def _finish(
             elif run.ended and not run.channel.recv_ready() and not run.channel.recv_stderr_ready():
                 break
     status = run.status(max(end, time.monotonic() + MOMENT))
-    # The host's own limit may end the command just before the deadline is checked here.
+    # The host's own timeout may kill the command just before the deadline is checked here.
     if status is None or (status in (-1, *wrap.LIMITED) and time.monotonic() >= deadline):
         raise late
     return capture.completed(status)
 
 
 def _feed(run: Exec, rest: memoryview) -> memoryview | None:
+    """Send what fits of the input and return the rest, or None once there is nothing more to send."""
     try:
         rest = run.feed(rest)
     except OSError:
-        return None  # a command may end without reading its input
+        return None  # a command may exit without reading its input
     if len(rest):
         return rest
     run.hang_up()

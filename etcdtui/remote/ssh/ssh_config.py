@@ -1,4 +1,4 @@
-"""The user's ssh_config for one host, from ``ssh -G``, which evaluates Include and Match."""
+"""Read the user's ssh_config for one host through ``ssh -G``, which evaluates Include and Match."""
 
 from __future__ import annotations
 
@@ -16,19 +16,19 @@ from etcdtui.text import clean, reason
 
 DEFAULT_KEYS = ("~/.ssh/id_ed25519", "~/.ssh/id_ecdsa", "~/.ssh/id_rsa")
 _SEVERAL_WORDS = frozenset({"userknownhostsfile", "globalknownhostsfile"})
-_NOBODY = "nobody.invalid"  # a name that only patterns for all hosts match
+_NOBODY = "nobody.invalid"  # matches only the patterns that apply to every host
 
 Settings = Mapping[str, tuple[str, ...]]
-"""ssh_config for one host: lower-case keyword to its values. ``etcdtui-note`` holds sentences to show."""
+"""The ssh_config of one host, by lower-case keyword. ``etcdtui-note`` holds messages for the user."""
 
 
 @functools.lru_cache(maxsize=256)
 def read_settings(
     name: str, file: str | None = None, address: str = "", user: str | None = None, port: int | None = None
 ) -> Settings:
-    """The settings for ``name`` from ``ssh -G``, or from paramiko's parser if ssh is not installed.
+    """Return the settings for ``name`` from ``ssh -G``, or from paramiko's parser if ssh is missing.
 
-    Cached for the life of the process. Raises ConfigError if ssh rejects the file.
+    The result is cached for the life of the process. Raises ConfigError if ssh rejects the file.
     """
     # %C depends on the version of ssh, and is printed only as part of this option.
     argv = ["ssh", "-G", *(("-F", file) if file else ()), "-o", "ControlPath=%C"]
@@ -37,7 +37,7 @@ def read_settings(
     argv += ["-l", user] if user else []
     argv += ["-p", str(port)] if port else []
     try:
-        # ssh has no terminal here; 5 s are for a slow "Match exec".
+        # ssh has no terminal here. The 5 s allow for a slow "Match exec".
         done = subprocess.run([*argv, name], capture_output=True, stdin=subprocess.DEVNULL, timeout=5.0)
     except FileNotFoundError:
         return _read_without_ssh(name, file)
@@ -49,20 +49,20 @@ def read_settings(
     if done.returncode != 0:
         stderr = clean(done.stderr.decode("utf-8", "replace").strip(), 400).rstrip(".")
         raise ConfigError(
-            f"ssh refuses its configuration for {name}: {stderr}.",
+            f"ssh rejected its configuration for {name}: {stderr}.",
             _marked(Path(file) if file else Path.home() / ".ssh" / "config") or "Correct that file.",
         )
     return parse_settings(done.stdout.decode("utf-8", "replace"))
 
 
 def _marked(path: Path) -> str:
-    """Advice for a file that starts with a byte-order mark; empty for others."""
+    """Return a hint if the file starts with a byte-order mark, and otherwise an empty string."""
     try:
         start = read_bytes(path)[:3]
     except OSError:
         return ""
     if start.startswith((codecs.BOM_UTF8, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return f"{path} begins with a byte-order mark: save it as UTF-8 without one, for ssh reads no other."
+        return f"{path} begins with a byte-order mark, which ssh cannot read. Save it as UTF-8 without one."
     return ""
 
 
@@ -84,17 +84,15 @@ def settings_of(
     user: str | None,
     port: int | None,
 ) -> Settings:
-    """The settings for a host's name; where those are only the general ones, the settings for its address.
+    """Return the settings for a host's name, using those for its address where the name has only defaults.
 
-    Discovered hosts are called by their node names, while ssh_config often matches addresses.
+    Discovered hosts are known by their node names, while ssh_config often matches addresses.
     """
     by_name = ssh_g(name, file, address, user, port)
     if address == name:
         return by_name
-    by_address, of_anybody = (
-        ssh_g(address, file, address, user, port),
-        ssh_g(_NOBODY, file, address, user, port),
-    )
+    by_address = ssh_g(address, file, address, user, port)
+    of_anybody = ssh_g(_NOBODY, file, address, user, port)
     merged = dict(by_name)
     for key in {*by_name, *by_address}:
         if by_name.get(key) == of_anybody.get(key):
@@ -103,7 +101,7 @@ def settings_of(
 
 
 def _words(key: str, value: str) -> tuple[str, ...]:
-    """Split a list of paths: ``ssh -G`` does not quote them, so only the next path shows where one ends."""
+    """Split a list of paths. ``ssh -G`` does not quote them, so a path ends where the next one starts."""
     if key not in _SEVERAL_WORDS:
         return (value,)
     return tuple(word.strip('"') for word in re.split(r'\s+(?="?[/~%$]|none$)', value))
@@ -115,7 +113,7 @@ def _read_without_ssh(name: str, file: str | None) -> Settings:
     from etcdtui.remote.ssh.paramiko_internals import confine_match_exec
 
     confine_match_exec()
-    notes = ["The ssh program is missing: Include and some Match lines of ssh_config are not read."]
+    notes = ["The ssh program is missing, so Include and some Match lines in ssh_config are ignored."]
     settings: dict[str, tuple[str, ...]] = {}
     for path in (file,) if file else ("~/.ssh/config", "/etc/ssh/ssh_config"):
         place = Path(os.path.expanduser(path))
