@@ -1,4 +1,4 @@
-"""The acceptance of risks: a plan records them in its decision, and has a step for each."""
+"""Steps in which the user accepts risks. A plan records them in its decision and has one step for each."""
 
 from __future__ import annotations
 
@@ -23,16 +23,19 @@ def ask_to_accept(risk: Acceptance) -> Step:
 
 
 def summarise(risks: Sequence[Acceptance]) -> Labelled:
-    """One line for the summary of a plan, if there is a risk."""
+    """Return the "Risk" line for a plan's summary, or nothing if there are no risks."""
     return (("Risk", " ".join(risk.sentence for risk in risks)),) if risks else ()
 
 
 @deferred
 def undisturbed(world: StepContext, accepted: Sequence[Acceptance], node: str = "") -> CheckResult:
-    """No update, deletion or rollout concerns ``node``, or any node, but those that were accepted."""
+    """Check that no update, deletion or rollout affects ``node``, except those that the user accepted.
+
+    Without ``node``, all nodes are checked.
+    """
     typed = {(risk.key, risk.phrase) for risk in accepted}
     for risk in list_disturbances(world.view(), node):
         if (risk.key, risk.phrase) not in typed:
-            way = "Try again when that has ended. If it is stuck, end this run: a new plan can accept it."
+            way = "Try again when it has finished. If it is stuck, end this run and accept it in a new plan."
             return CheckResult(False, f"{risk.sentence} {way}", code=Refusal(risk.key))
-    return CheckResult(True, "No other update, deletion or rollout is under way.")
+    return CheckResult(True, "No other update, deletion or rollout is in progress.")

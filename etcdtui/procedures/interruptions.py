@@ -1,4 +1,4 @@
-"""Interrupted runs of one cluster: their present state, and how they are resumed or abandoned."""
+"""The interrupted runs of one cluster: their current state, and how to resume or abandon them."""
 
 from __future__ import annotations
 
@@ -28,14 +28,18 @@ from etcdtui.remote import jobs
 from etcdtui.text import age, clean
 
 REACH = 4.0  # seconds to wait for a host when describing an interrupted run
-SETTLE_TIMEOUT_SECONDS = 10.0  # for members and hosts, which show whose a run under a former name is
+# How long to wait for members and hosts, which show whether a run under a former name is this cluster's.
+SETTLE_TIMEOUT_SECONDS = 10.0
 
 
 @dataclass(frozen=True, slots=True)
 class Interruption:
-    """An earlier unfinished run and its present state. ``puts_back``: its changes can be undone by a
-    procedure. ``recorded``: the state is from its record, not checked since. ``locked``: its lock may be on
-    hosts, and is released there when it is abandoned."""
+    """An earlier, unfinished run and its current state.
+
+    ``can_undo`` means that a procedure can undo its changes. ``state_from_record`` means that the state comes
+    from its record and has not been checked since. ``holds_lock`` means that its lock may still be on the
+    hosts; abandoning the run releases it.
+    """
 
     id: str
     sentence: str
@@ -48,8 +52,10 @@ class Interruption:
 
 @dataclass(frozen=True, slots=True)
 class UnclearRun:
-    """An interrupted run under a former name, which may be of another cluster. ``message`` says how to adopt
-    it."""
+    """An interrupted run under a former name, which may belong to another cluster.
+
+    ``message`` says how to adopt it.
+    """
 
     id: str
     message: str
@@ -63,8 +69,10 @@ class Interruptions:
         self._journal = journal
 
     def all(self, *, look: bool = True) -> Sequence[Interruption]:
-        """Resumable runs on this cluster, newest first. ``look`` checks the present state on
-        their hosts, which may take a while."""
+        """List the resumable runs on this cluster, newest first.
+
+        With ``query_hosts``, their current state is checked on the hosts, which may take a while.
+        """
         if look:
             self._attribute_runs(self._list_unclear())
         runs = self._journal.runs(self._cluster.name)
@@ -72,9 +80,9 @@ class Interruptions:
         return [self._described(run, look=look) for run in found]
 
     def of(self, run_id: str) -> Interruption:
-        """An interrupted run, or a failed one that can be repeated, with the present state on its host.
+        """Return an interrupted run, or a failed one that can be retried, with the current state on its host.
 
-        Raises JournalError if there is no such run, NotAllowed if it cannot be resumed.
+        Raises JournalError if there is no such run, and NotAllowed if it cannot be resumed.
         """
         self._attribute_runs([self._journal.read(run_id)])
         run = self._journal.read(run_id)
@@ -82,23 +90,23 @@ class Interruptions:
         if self._journal.may_own(run):
             raise NotAllowed(
                 f"{title} was recorded under the name {clean(run.recorded_cluster)}, which other clusters "
-                f"may have had. Nothing shows that it is a run on {self._cluster.name}.",
-                f"If you know that it is: {self._journal.name_adoption(run)}",
+                f"may also have used. Nothing shows that it ran on {self._cluster.name}.",
+                f"If you know that it did: {self._journal.name_adoption(run)}",
                 code=Refusal.OTHER_CLUSTER,
             )
         if run.cluster != self._cluster.name:
             name = clean(run.cluster)
+            if self._journal.has_former_name(run):
+                hint = "Open the cluster that it ran on, with --context or --cluster."
+            else:
+                hint = f"Try --cluster {name}."
             raise NotAllowed(
-                f"{title} is a run on {name}, not on {self._cluster.name}.",
-                "Open the cluster that it ran on, with --context or --cluster."
-                if self._journal.has_former_name(run)
-                else f"Try --cluster {name}.",
-                code=Refusal.OTHER_CLUSTER,
+                f"{title} is a run on {name}, not on {self._cluster.name}.", hint, code=Refusal.OTHER_CLUSTER
             )
         if run.alive:
             raise NotAllowed(
-                f"{title} is run by {clean(str(run.who))} right now, process {run.who.pid}.",
-                "Go on there, or end that one first.",
+                f"{title} is being run by {clean(str(run.who))} right now, in process {run.who.pid}.",
+                "Continue it there, or stop that process first.",
                 code=Refusal.BUSY,
             )
         if run.abandoned:
@@ -108,12 +116,14 @@ class Interruptions:
         if not run.resumable and not run.retriable:
             how = run.ending.value if run.ending else "over"
             raise NotAllowed(
-                f"{title} is {how}: {clean(run.sentence, 1000)}", "Start it again.", code=Refusal.RUN_ENDED
+                f"{title} has ended ({how}): {clean(run.sentence, 1000)}",
+                "Start it again.",
+                code=Refusal.RUN_ENDED,
             )
         return self._described(run)
 
     def list_unattributed(self) -> Sequence[UnclearRun]:
-        """Resumable runs under a former name that may be of this cluster or of another one."""
+        """List the resumable runs under a former name that may belong to this cluster or to another one."""
         return [
             UnclearRun(
                 run.id,
@@ -127,8 +137,10 @@ class Interruptions:
         return [run for run in self._journal.list_unclear() if run.resumable or run.half_done]
 
     def adopt(self, run_id: str) -> bool:
-        """Assign a run under a former name to this cluster, unless its record names other members. Returns
-        whether it was assigned."""
+        """Assign a run under a former name to this cluster, and return whether that was done.
+
+        It is not assigned if its record names other members.
+        """
         run = self._journal.read(run_id)
         if not self._journal.may_own(run):
             return False
@@ -136,14 +148,21 @@ class Interruptions:
         return True
 
     def _assign(self, run: RunRecord) -> None:
-        """A restore and its undo go together: alone, the restore would be offered to be undone again."""
+        """Assign the run and its related runs to this cluster.
+
+        A restore and its undo must stay together, or undoing the restore would be offered again.
+        """
         from etcdtui.procedures.restore.earlier_runs import list_related
 
         for each in (*list_related(run, filter(self._journal.may_own, self._journal.runs())), run):
             self._journal.assign(each.id, self._cluster.name)
 
     def _attribute_runs(self, runs: Sequence[RunRecord]) -> None:
-        """Wait for the members, by which the journal knows most runs; look on the hosts for the others."""
+        """Work out which of these runs belong to this cluster.
+
+        The journal identifies most runs by their members, so wait for those. For the rest, look for their
+        jobs on the hosts.
+        """
         if not any(map(self._journal.may_own, runs)):
             return
         self._cluster.wait(settled, SETTLE_TIMEOUT_SECONDS)
@@ -152,7 +171,7 @@ class Interruptions:
                 self._assign(run)
 
     def _has_job_here(self, run: RunRecord) -> bool:
-        """Whether a host of this cluster has the record of the run's last job, whose ID is unique."""
+        """Return whether a host of this cluster has the record of the run's last job. Job IDs are unique."""
         last = next(filter(None, map(parse_job, reversed(run.entries))), None)
         if last is None:
             return False
@@ -163,14 +182,14 @@ class Interruptions:
         return state in {"running", "ended", "vanished"}
 
     def resume(self, interruption: Interruption) -> Procedure:
-        """The procedure to run again. Raises NotAllowed."""
+        """Return the procedure with which the run continues. Raises NotAllowed."""
         procedure = registry.resume(_confine_local_rule(self._journal.read(interruption.id)))
         if self._cluster.read_only and procedure.writes:
             raise refuse_read_only(self._cluster.name)
         return procedure
 
     def settled(self, interruption: Interruption) -> Sequence[StepChanged]:
-        """The steps that were done or skipped before the interruption. Raises JournalError."""
+        """List the steps that were done or skipped before the interruption. Raises JournalError."""
         run = self._journal.read(interruption.id)
         history = history_of(run.entries)
         pasts = ((step.key, history.of(step.key)) for step in run.steps)
@@ -181,21 +200,25 @@ class Interruptions:
         ]
 
     def abandon(self, interruption: Interruption, reason: str) -> None:
-        """Abandon the run; its locks are released in the background. Blocks while its hosts are asked. Raises
-        NotAllowed without a reason, or while a command runs under its lock, and JournalError."""
+        """Abandon the run, and release its locks in the background.
+
+        Blocks while its hosts are queried. Raises NotAllowed if there is no reason, or while a command is
+        running under its lock. Also raises JournalError.
+        """
         if not reason.strip():
             raise NotAllowed(
-                "A reason is needed to abandon a procedure: the journal records it.",
+                "Give a reason for abandoning the procedure. It is recorded in the journal.",
                 code=Refusal.BAD_REQUEST,
             )
         run = self._journal.read(interruption.id)
-        if _locked(run):  # released, it would let another procedure in beside the command
+        # Releasing the lock would let another procedure start while a command is still running.
+        if _locked(run):
             if self._cluster.read_only:
                 raise refuse_read_only(self._cluster.name)
             running = known_living(self._cluster.runner, unended(run.entries))
             if running:
                 raise NotAllowed(
-                    running, "Resume the run, to see how it ends or to stop it.", code=Refusal.BUSY
+                    running, "Resume the run to see how it ends, or to stop it.", code=Refusal.BUSY
                 )
         self._journal.abandon(interruption.id, reason.strip(), self._cluster.now())
         run = self._journal.read(interruption.id)
@@ -209,7 +232,7 @@ class Interruptions:
         sentence = f"“{clean(run.title)}” on {clean(run.cluster)} {how} {ago} ago{at}."
         if not look:
             return Interruption(run.id, sentence, "")
-        # Every start of the screen looks for interrupted runs, and few find one.
+        # Imported late: the dashboard looks for interrupted runs at every start, but rarely finds one.
         from etcdtui.procedures.kinds import RESTORES
         from etcdtui.procedures.reports.run_text import in_full
         from etcdtui.procedures.restore.change_report import to_put_back
@@ -219,11 +242,11 @@ class Interruptions:
         truth = self._truth(run)
         recorded = not truth
         if recorded and run.sentence:
-            truth = f"The last thing known: {clean(run.sentence, 1000)}"
+            truth = f"Last known state: {clean(run.sentence, 1000)}"
         return Interruption(run.id, sentence, truth, tuple(details), back, recorded, _locked(run))
 
     def _truth(self, run: RunRecord) -> str:
-        """The present state; empty if only the record has one."""
+        """Describe the run's current state. Return "" if nothing is known beyond its record."""
         step = run.last_step
         if step is None:
             return "Nothing had been run on a host yet."
@@ -233,18 +256,18 @@ class Interruptions:
             return error.message
         past = history_of(run.entries).of(step.key)
         if past.state is StepState.WAITING and not past.announced:
-            return f"It waited for an answer before “{clean(step.title)}”, which has not been run."
+            return f"It was waiting for an answer before “{clean(step.title)}”, which has not run."
         if past.state is StepState.RUNNING and not past.announced and not isinstance(planned.action, HostJob):
-            return f"“{clean(step.title)}” had not begun."
-        # The last sentence would be a question that is already answered.
+            return f"“{clean(step.title)}” had not started."
+        # In this case the last recorded message would be a question that has already been answered.
         asked = past.state is StepState.WAITING and isinstance(planned.action, HostCommand)
         open_ = past.announced and past.status is None and not past.settled
         if not isinstance(planned.action, HostJob) and open_ and (asked or not past.sentence):
-            return f"“{clean(step.title)}” had begun. Its result is checked before the run continues."
+            return f"“{clean(step.title)}” had started. Its result is checked before the run continues."
         unproven = past.state in {StepState.RUNNING, StepState.VERIFYING}
         if isinstance(planned.action, HostCommand) and unproven and past.status is not None:
-            how = "well" if past.status == 0 else f"with exit code {past.status}"
-            sentence = f"The command of “{clean(step.title)}” has ended {how}."
+            how = "successfully" if past.status == 0 else f"with exit code {past.status}"
+            sentence = f"The command of “{clean(step.title)}” finished {how}."
             return f"{sentence} Its result is checked before the run continues."
         if not isinstance(planned.action, HostJob) or not past.announced:
             return ""
@@ -254,26 +277,27 @@ class Interruptions:
             job = job_of(run.id, planned, past.attempt)
             state = jobs.look(self._cluster.runner(host), job, timeout=REACH)
         except EtcdTuiError as error:
-            return f"What became of its command on {host} cannot be seen: {error.message}"
+            return f"The state of its command on {host} cannot be checked: {error.message}"
         match state.state:
             case "running":
-                return f"Its command still runs on {host}."
+                return f"Its command is still running on {host}."
             case "ended":
-                how = "well" if state.status == 0 else f"with exit code {state.status}"
-                return f"Its command on {host} has ended {how} meanwhile."
+                how = "successfully" if state.status == 0 else f"with exit code {state.status}"
+                return f"Its command on {host} has since finished {how}."
             case "vanished":
-                return f"Its command on {host} is gone without an end: it was killed, or the host restarted."
-        return f"Its command never began on {host}."
+                return f"Its command on {host} vanished: it was killed, or the host restarted."
+        return f"Its command never started on {host}."
 
 
 def _confine_local_rule(run: RunRecord) -> RunRecord:
-    """A retention rule that was recorded under a former name is for the directory of that name."""
+    """Limit a local retention rule that was recorded under a former cluster name to that name's directory."""
     if run.cluster == run.recorded_cluster or run.schema > SCHEMA:
         return run
     try:
         stored = run.parameters if run.schema == SCHEMA else migrate_parameters(run.kind, run.parameters)
         rules = {"directory": str(backups_directory(run.recorded_cluster)), **stored["rules"]}
-    except (AttributeError, LookupError, TypeError, ValueError):  # no rules, or damaged: resuming says so
+    # There are no rules, or the record is damaged, which resuming will report.
+    except (AttributeError, LookupError, TypeError, ValueError):
         return run
     return replace(run, parameters={**stored, "rules": rules}, schema=SCHEMA)
 

@@ -1,4 +1,4 @@
-"""The kinds of procedures, and the rules that the engine applies to each. Every start reads this."""
+"""The kinds of procedures, and the rules that the engine applies to each. It is imported at every start."""
 
 from __future__ import annotations
 
@@ -11,19 +11,21 @@ from etcdtui.refusals import Refusal
 
 @dataclass(frozen=True, slots=True)
 class Kind:
-    """``module``, below ``procedures``, has ``build``, which makes the plan from its decision."""
+    """The rules for one kind of procedure.
+
+    ``module`` is relative to ``procedures``. Its ``build`` function makes the plan from a decision.
+    """
 
     module: str
     writes: bool = True  # it changes the cluster, its hosts or its stores
     locks: bool = True  # no other run may change the cluster meanwhile
-    attended: bool = (
-        False  # a failure leaves the cluster half changed: it keeps its lock, and a person decides
-    )
-    exclusive: bool = False  # one run at a time for a cluster on this machine
+    # A failure leaves the cluster half changed, so the run keeps its lock and a person decides what to do.
+    attended: bool = False
+    exclusive: bool = False  # only one run at a time for each cluster on this machine
 
 
 KINDS: Mapping[str, Kind] = {
-    # Two backups of the same second share their files on the host, and the one that fails deletes them.
+    # Two backups in the same second would share their files on the host, and the one that fails deletes them.
     "backup": Kind("backup.plan", locks=False, exclusive=True),
     "bring": Kind("backup.download_plan", locks=False),
     "debt": Kind("replace.guard_debt"),
@@ -48,13 +50,15 @@ RESTORES = ("restore", "quorum-restore")
 
 
 def get_kind(name: str) -> Kind:
-    """The journal may hold kinds of a newer version, which are listed but never resumed."""
+    """Return the rules for a kind. A kind from a newer version gets defaults: it is listed, but never
+    resumed.
+    """
     return KINDS.get(name, Kind("", locks=False))
 
 
 def refuse_read_only(cluster: str) -> NotAllowed:
     return NotAllowed(
-        f"{cluster} is opened read-only: nothing is changed.",
+        f"{cluster} is open read-only, so nothing can be changed.",
         "Open it without --read-only, and without read_only in clusters.toml.",
         code=Refusal.READ_ONLY,
     )

@@ -1,4 +1,4 @@
-"""Moves old data out of etcd's folder, which a restore needs empty. Files are renamed, never deleted."""
+"""Move old data out of etcd's data directory, which must be empty for a restore. Nothing is deleted."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from etcdtui.text import clean, counted, listed
 
 KIND = "leftovers"
 ASK = 20.0  # seconds for one request to a host
-AGAIN = 5.0  # seconds for querying the hosts again
+AGAIN = 5.0  # seconds to wait for the hosts to be polled again
 
 _MOVE = script("restore/move")
 _STATE = script("restore/leftovers")
@@ -33,7 +33,7 @@ _STATE = script("restore/leftovers")
 
 @dataclass(frozen=True, slots=True)
 class Leftovers:
-    """Names in etcd's folder on one host that do not belong to etcd."""
+    """The entries in etcd's data directory on one host that do not belong to etcd."""
 
     host: str
     layout: Layout
@@ -50,8 +50,11 @@ class Leftovers:
 
 
 def _called(name: str) -> str:
-    """Data moved by etcdtui gets the standard name, by which the undo of a restore finds it. Other names are
-    prefixed, because etcd-backup is the folder of cluster-restore.sh."""
+    """Return the name that an entry gets when it is moved.
+
+    Data that etcdtui moved earlier gets the standard name, by which the undo of a restore finds it. Other
+    names get a prefix, because etcd-backup is the directory that cluster-restore.sh uses.
+    """
     ours = name.startswith(("member-replaced-", "member-restore-"))
     return name.removeprefix("member-") if ours else f"leftover-{name.lstrip('.')}"
 
@@ -63,7 +66,7 @@ class LeftoversDecision:
 
 @dataclass(frozen=True, slots=True)
 class LeftoversRequest:
-    """Move old data out of etcd's folder."""
+    """A request to move old data out of etcd's data directory."""
 
     kind: ClassVar[str] = KIND
 
@@ -73,12 +76,15 @@ class LeftoversRequest:
 
 
 def plan(view: ClusterView, layout_of: Callable[[str], Layout], *, procedure_id: str) -> Procedure:
-    """For every host with such data. Raises NotAllowed if there is none, or none that can be renamed."""
+    """Plan the move on every host that has old data.
+
+    Raises NotAllowed if there is no such data, or none that can be renamed.
+    """
     facts_by_host = {host.name: host.facts.value for host in view.hosts if host.facts.value is not None}
     having = {name: facts for name, facts in facts_by_host.items() if facts.leftovers}
     if not having:
         looked = f"on {listed(sorted(facts_by_host))}" if facts_by_host else "yet: no host has answered"
-        raise NothingToDo(f"No old data was found in etcd's folder {looked}.")
+        raise NothingToDo(f"No old data was found in etcd's directory {looked}.")
     decided = tuple(
         Leftovers(name, layout_of(name), facts.leftovers)
         for name, facts in having.items()
@@ -87,7 +93,7 @@ def plan(view: ClusterView, layout_of: Callable[[str], Layout], *, procedure_id:
     mounted = [stays_within(name, layout_of(name)) for name, facts in having.items() if facts.data_mounted]
     if not decided:
         raise NotAllowed(
-            " ".join(mounted), "Delete on the host what you no longer need of it.", code=Refusal.OWN_MOUNT
+            " ".join(mounted), "Delete the data that you no longer need on the host.", code=Refusal.OWN_MOUNT
         )
     return build(procedure_id, view.name, LeftoversDecision(decided), tuple(mounted))
 
@@ -95,7 +101,7 @@ def plan(view: ClusterView, layout_of: Callable[[str], Layout], *, procedure_id:
 def build(
     procedure_id: str, cluster: str, decided: LeftoversDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    title = f"Move old data out of etcd's folder on {listed([one.host for one in decided.hosts])}"
+    title = f"Move old data out of etcd's directory on {listed([one.host for one in decided.hosts])}"
     steps = tuple(map(_step, decided.hosts))
     return Procedure(KIND, procedure_id, cluster, title, decided, steps, reasons)
 
@@ -107,8 +113,8 @@ def _step(decided: Leftovers) -> Step:
     return Step(
         key=f"move {host}",
         title=f"Move old data on {host}",
-        why=f"cluster-restore.sh stops etcd, then fails if {folder} holds anything else. Nothing is deleted: "
-        f"it is renamed to {targets}. etcd keeps running.",
+        why=f"cluster-restore.sh stops etcd, then fails if {folder} contains anything else. The old data is "
+        f"renamed to {targets}, not deleted. etcd keeps running.",
         action=HostCommand((*decided.layout.sudo, "sh", "-c", _MOVE, "etcdtui-leftovers", *words)),
         host=host,
         gate=Gate(
@@ -118,7 +124,7 @@ def _step(decided: Leftovers) -> Step:
         prechecks=(_one_mount(decided),),
         already_done=_moved(decided),
         verify=Goal(_moved(decided)),
-        cancel="Stops. What was moved stays under its new name.",
+        cancel="Anything already moved keeps its new name.",
         changes=tuple(_change(decided, source, target) for source, target in decided.moves),
     )
 
@@ -147,6 +153,6 @@ def _moved(world: StepContext, decided: Leftovers) -> CheckResult:
     if state is None:
         return CheckResult(False, unknown(decided.host))
     if "left" in state:
-        return CheckResult(False, f"Old data still lies in {decided.folder} on {decided.host}.")
+        return CheckResult(False, f"Old data is still in {decided.folder} on {decided.host}.")
     world.look_again(AGAIN)  # so that the finding disappears
-    return CheckResult(True, f"{decided.folder} on {decided.host} holds etcd's own data alone.")
+    return CheckResult(True, f"{decided.folder} on {decided.host} contains only etcd's own data.")

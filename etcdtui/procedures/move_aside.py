@@ -1,4 +1,4 @@
-"""Moving files away on a host: the command, and the destination of etcd's old data."""
+"""Move files aside on a host: the command for that, and where etcd's old data can go."""
 
 from __future__ import annotations
 
@@ -16,32 +16,34 @@ _MOVE = '[ ! -e "$1" ] || mv -n -- "$1" "$2"'
 
 
 def data_leaves(view: ClusterView, host: str) -> bool:
-    """Whether old data can be renamed out of etcd's folder on ``host``:
-    not if that is a known mount point."""
+    """Return whether old data can be renamed out of etcd's data directory on ``host``.
+
+    It cannot if that directory is known to be a mount point.
+    """
     known = next((one.facts.value for one in view.hosts if one.name == host), None)
     return known is None or not known.data_mounted
 
 
 def stays_within(host: str, layout: Layout) -> str:
-    """The consequence if old data cannot leave etcd's folder."""
+    """Explain what follows when old data cannot be moved out of etcd's data directory."""
     folder = layout.at(layout.data)
     return (
-        f"{folder} on {host} is a mount of its own, so the old data stays inside it. Remove the old data "
-        f"before cluster-restore.sh is run on {host}: the script stops etcd, then fails on a folder that is "
+        f"{folder} on {host} is a separate mount, so the old data stays inside it. Remove the old data "
+        f"before cluster-restore.sh is run on {host}: the script stops etcd, then fails if the directory is "
         "not empty."
     )
 
 
 def check_rename(host: str, source: str, target: str, *, apart: bool | None) -> CheckResult:
-    """Whether a planned move is a rename. ``apart``: it crosses mounts; None if the host did not tell."""
+    """Check that a planned move is a plain rename. ``crosses_mounts`` is None if the host did not answer."""
     if apart is None:
         return CheckResult(False, unknown(host))
     if apart:
-        said = f"{source} on {host} is on another mount than {target}: it would be copied. Plan again."
+        said = f"{source} on {host} and {target} are on different mounts, so it would be copied. Plan again."
         return CheckResult(False, said)
     return CheckResult(True, f"The data in {source} on {host} can be renamed to {target}.")
 
 
 def move(sudo: Sequence[str], source: str, target: str) -> tuple[str, ...]:
-    """The command that moves ``source`` to ``target``."""
+    """Build the command that moves ``source`` to ``target``."""
     return (*sudo, "sh", "-c", _MOVE, NAME, source, target)

@@ -1,4 +1,4 @@
-"""Planning of procedures: each kind has a request, which holds its arguments and makes the plan."""
+"""Plan procedures. Each kind has a request, which holds its arguments and makes the plan."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class PlanContext:
-    """What a plan is made from: the cluster, a view of it, and its earlier runs. ``now`` in epoch seconds."""
+    """What a plan is made from: the cluster, a view of it, and its earlier runs. ``now`` is epoch seconds."""
 
     cluster: Cluster
     view: ClusterView
@@ -27,11 +27,11 @@ class PlanContext:
     now: float
 
     def new_id(self, kind: str) -> str:
-        """A unique ID for a procedure of this kind."""
+        """Return a unique ID for a procedure of this kind."""
         return named(kind, self.now)
 
     def runs(self) -> Sequence[RunRecord]:
-        """Earlier runs on this cluster, newest first. Raises JournalError."""
+        """List the earlier runs on this cluster, newest first. Raises JournalError."""
         return self.journal.runs(self.cluster.name)
 
 
@@ -41,12 +41,14 @@ class PlanRequest(Protocol):
     kind: ClassVar[str]
 
     def plan(self, context: PlanContext, /) -> Procedure:
-        """Make the plan. May query the cluster, which takes some seconds, but changes nothing there. Raises
-        NotAllowed."""
+        """Make the plan. Raises NotAllowed.
+
+        This may query the cluster, which takes a few seconds, but it changes nothing there.
+        """
 
 
 def make_plan(request: PlanRequest, context: PlanContext) -> Procedure:
-    """The plan of a request that its kind's rules allow. Raises NotAllowed."""
+    """Make the plan for a request, unless it would write to a read-only cluster. Raises NotAllowed."""
     if context.view.read_only and get_kind(request.kind).writes:
         raise refuse_read_only(context.view.name)
     return request.plan(context)

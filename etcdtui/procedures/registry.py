@@ -1,4 +1,4 @@
-"""Rebuilds a procedure from its record."""
+"""Rebuild a procedure from its record."""
 
 from __future__ import annotations
 
@@ -20,40 +20,41 @@ from etcdtui.procedures.kinds import KINDS
 from etcdtui.refusals import Refusal
 
 _DAMAGED = (AttributeError, LookupError, TypeError, ValueError, ConfigError, msgspec.ValidationError)
-_ELSEWHERE = "Resume it with the etcdtui that began it, or abandon it."
+_ELSEWHERE = "Resume it with the etcdtui version that started it, or abandon it."
 
 
 @dataclass(frozen=True, slots=True)
 class _Common:
-    """What the parameters of every kind hold beside its decision."""
+    """The parameters that every kind stores in addition to its decision."""
 
     debug_pods: dict[str, str] = field(default_factory=dict)
 
 
 def rebuild(run: RunRecord) -> Procedure:
-    """The procedure that this version makes of the run's decision. Raises NotAllowed."""
+    """Build the procedure that this version makes from the run's decision. Raises NotAllowed."""
     if run.kind not in KINDS or run.schema > SCHEMA:
-        message = f"“{run.title}” was begun by a newer etcdtui, version {run.version}."
+        message = f"“{run.title}” was started by a newer etcdtui, version {run.version}."
         raise NotAllowed(message, _ELSEWHERE, code=Refusal.UNREADABLE_RECORD)
-    build: Callable[[str, str, Any], Procedure] = import_module(
-        f"{__package__}.{KINDS[run.kind].module}"
-    ).build
+    module = import_module(f"{__package__}.{KINDS[run.kind].module}")
+    build: Callable[[str, str, Any], Procedure] = module.build
     try:
         stored = run.parameters if run.schema == SCHEMA else migrate_parameters(run.kind, run.parameters)
-        decided = msgspec.convert(_correct_scripts(stored), get_type_hints(build)["decided"])
-        return add_debug_pods(
-            build(run.id, run.cluster, decided), msgspec.convert(stored, _Common).debug_pods
-        )
+        decided = msgspec.convert(_correct_scripts(stored), get_type_hints(build)["decision"])
+        procedure = build(run.id, run.cluster, decided)
+        return add_debug_pods(procedure, msgspec.convert(stored, _Common).debug_pods)
     except _DAMAGED as exc:
         raise NotAllowed(
             f"The record of “{run.title}” is damaged: {exc}.",
-            f"Abandon it, and check on the hosts what it ran: {name_command('journal', run.id)}",
+            f"Abandon it, and check the hosts for what it ran: {name_command('journal', run.id)}",
             code=Refusal.UNREADABLE_RECORD,
         ) from exc
 
 
 def _correct_scripts(stored: object) -> object:
-    """Some decisions hold whole commands, with the scripts of the version that planned them."""
+    """Update the scripts in a stored decision.
+
+    Some decisions hold whole commands, including the scripts of the version that planned them.
+    """
     if isinstance(stored, str):
         return correct_script(stored)
     if isinstance(stored, Mapping):
@@ -64,7 +65,7 @@ def _correct_scripts(stored: object) -> object:
 
 
 def read_decision(run: RunRecord) -> Any:
-    """The run's decision, of the type that its kind builds from; None if it cannot be read."""
+    """Return the run's decision as the type that its kind builds from, or None if it cannot be read."""
     try:
         return rebuild(run).decided
     except NotAllowed:
@@ -72,21 +73,22 @@ def read_decision(run: RunRecord) -> Any:
 
 
 def resume(run: RunRecord) -> Procedure:
-    """The procedure of an interrupted run: the planned steps, and those it needs. Raises NotAllowed."""
+    """Rebuild an interrupted run with its planned steps and any it now needs. Raises NotAllowed."""
     procedure = rebuild(run)
     keys = {step.key for step in run.steps}
     steps = tuple(step for step in procedure.steps if step.key in keys or not step.added_later)
     planned = [step for step in steps if step.key in keys or not step.added_on_resume]
     if _outline(planned) != _outline(run.steps):
-        message = f"“{run.title}” was planned by etcdtui {run.version} with other steps than this one has."
+        message = f"“{run.title}” was planned by etcdtui {run.version}, which used different steps."
         raise NotAllowed(message, _ELSEWHERE, code=Refusal.UNREADABLE_RECORD)
     return replace(procedure, steps=steps)
 
 
 def _outline(steps: Sequence[Step | PlannedStep]) -> list[tuple[str, ...]]:
-    """Keys, hosts and commands, without the text of scripts: that may be corrected between versions.
+    """Return the key, host and command of each step, without the text of scripts.
 
-    A script is known by the name after it (its ``$0``), which must change when its arguments or effects do.
+    That text may be corrected between versions. A script is identified by the name that follows it (its
+    ``$0``), which must change whenever its arguments or effects do.
     """
     return [(step.key, step.host, *_strip_script(step.argv)) for step in steps]
 

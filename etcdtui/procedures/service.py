@@ -1,6 +1,6 @@
-"""Service layer of one cluster: plan, run, resume and abandon procedures.
+"""The service layer of one cluster: plan, run, resume and abandon procedures.
 
-What plans, runs and resumes is imported on demand, to keep the start of the screen fast.
+The modules that do this are imported on demand, so that the dashboard starts quickly.
 """
 
 from __future__ import annotations
@@ -27,12 +27,12 @@ if TYPE_CHECKING:
     from etcdtui.procedures.replace.guard_debt import GuardReminder
     from etcdtui.procedures.reports.incident import Incident
 
-TAKEN_AWAY = 5.0  # seconds for deleting debug pods at the end; the next start deletes the rest
-FIRST_LOOK = 10.0  # seconds after the start in which a plan waits for all sources
+TAKEN_AWAY = 5.0  # seconds to delete debug pods on exit; the next start deletes the rest
+FIRST_LOOK = 10.0  # seconds after startup during which a plan waits for all sources
 
 
 class Operations(RestoreOperations):
-    """``state`` is the folder with the journal and exported incidents."""
+    """The operations on one cluster. ``state_directory`` holds the journal and exported incident reports."""
 
     def __init__(self, cluster: Cluster, state: Path) -> None:
         self._cluster = cluster
@@ -43,7 +43,7 @@ class Operations(RestoreOperations):
         self._handles: list[Handle] = []
 
     def plan(self, request: PlanRequest, view: ClusterView | None = None) -> Procedure:
-        """Make a plan for ``view`` (default: the present one). Raises NotAllowed."""
+        """Make a plan for ``view`` (default: the current one). Raises NotAllowed."""
         from etcdtui.procedures.planning import PlanContext, make_plan
 
         cluster = self._cluster
@@ -54,11 +54,12 @@ class Operations(RestoreOperations):
         return make_plan(request, PlanContext(cluster, view, self._journal, cluster.now()))
 
     def debts(self) -> Sequence[GuardReminder]:
-        """Reminders of a quorum guard that earlier runs left off, newest first."""
+        """List the reminders that earlier runs left the quorum guard turned off, newest first."""
         from etcdtui.procedures.replace import guard_debt
 
         if guard_debt.owed(self._journal.list_unclear()):
-            self._cluster.wait(settled, FIRST_LOOK)  # the members show whose it is
+            # The members show which cluster that run belongs to
+            self._cluster.wait(settled, FIRST_LOOK)
         return guard_debt.owed(self._journal.runs(self._cluster.name))
 
     def compare_hashes(self) -> Comparison:
@@ -68,11 +69,14 @@ class Operations(RestoreOperations):
         return compare_hashes(self._cluster)
 
     def runs(self) -> Sequence[RunRecord]:
-        """All runs on this cluster, newest first. Raises JournalError."""
+        """List all runs on this cluster, newest first. Raises JournalError."""
         return self._journal.runs(self._cluster.name)
 
     def keep_incident(self, told: Incident) -> Path:
-        """Save an incident report as Markdown in the state folder; returns the path. Raises EtcdTuiError."""
+        """Save an incident report as Markdown in the state directory, and return its path.
+
+        Raises EtcdTuiError.
+        """
         from etcdtui.procedures.journal import report_files
         from etcdtui.procedures.reports import incident
 
@@ -90,25 +94,32 @@ class Operations(RestoreOperations):
         return handle
 
     def interrupted(self, *, look: bool = True) -> Sequence[Interruption]:
-        """Resumable runs on this cluster, newest first. ``look`` checks the present state on their hosts,
-        which may take a while."""
+        """List the resumable runs on this cluster, newest first.
+
+        With ``query_hosts``, their current state is checked on the hosts, which may take a while.
+        """
         return self._interruptions.all(look=look)
 
     def interruption(self, run_id: str) -> Interruption:
-        """Raises JournalError if there is no such run, NotAllowed if it cannot be resumed."""
+        """Return an interrupted run.
+
+        Raises JournalError if there is no such run, and NotAllowed if it cannot be resumed.
+        """
         return self._interruptions.of(run_id)
 
     def unattributed(self) -> Sequence[UnclearRun]:
-        """Resumable runs under a former name that may be of this cluster or of another one."""
+        """List the resumable runs under a former name that may belong to this cluster or to another one."""
         return self._interruptions.list_unattributed()
 
     def adopt(self, run_id: str) -> bool:
-        """Take the user's word that a run under a former name is of this cluster; returns whether that
-        changed anything. Raises JournalError."""
+        """Take the user's word that a run under a former name belongs to this cluster.
+
+        Return whether that changed anything. Raises JournalError.
+        """
         return self._interruptions.adopt(run_id)
 
     def may_go_on(self, run_id: str) -> bool:
-        """Whether the run can be resumed or repeated."""
+        """Return whether the run can be resumed or retried."""
         try:
             run = self._journal.read(run_id)
         except JournalError:
@@ -116,15 +127,15 @@ class Operations(RestoreOperations):
         return run.resumable or run.retriable
 
     def resume(self, interruption: Interruption) -> Procedure:
-        """The procedure to run again. Raises NotAllowed."""
+        """Return the procedure with which the run continues. Raises NotAllowed."""
         return self._interruptions.resume(interruption)
 
     def settled(self, interruption: Interruption) -> Sequence[StepChanged]:
-        """The steps that were done or skipped before the interruption. Raises JournalError."""
+        """List the steps that were done or skipped before the interruption. Raises JournalError."""
         return self._interruptions.settled(interruption)
 
     def abandon(self, interruption: Interruption, reason: str) -> None:
-        """Abandon the run. Raises NotAllowed without a reason, JournalError."""
+        """Abandon the run. Raises NotAllowed if there is no reason, and JournalError."""
         self._interruptions.abandon(interruption, reason)
 
     @property

@@ -1,4 +1,7 @@
-"""What fills the running cluster or a backup, and what grew between the two. Every function blocks."""
+"""Measure what uses the space in the running cluster or in a backup, and what grew between the two.
+
+These functions block.
+"""
 
 from __future__ import annotations
 
@@ -30,18 +33,18 @@ class Measurable(Protocol):
 
 
 def measure_file(path: Path, look: ReadProgress) -> Space:
-    """Verify a snapshot, since a damaged one gives wrong numbers, and measure it.
+    """Verify a snapshot, because a damaged one gives wrong numbers, and then measure it.
 
     Raises NotAllowed, Damaged, Unreadable, Cancelled.
     """
     proof = prove(path, progress=lambda done, total: look.at(path.name, done, total), cancelled=look.stopped)
     if proof.failed or proof.facts is None:
-        raise NotAllowed(proof.verdict, "Name the snapshot of another backup.", code=Refusal.BAD_BACKUP)
+        raise NotAllowed(proof.verdict, "Use the snapshot of another backup.", code=Refusal.BAD_BACKUP)
     return measure_space(path, lambda done, total: look.at("the keys", done, total), look.stopped)
 
 
 def report_cluster(cluster: Measurable, look: ReadProgress) -> SpaceReport:
-    """Raises as ``Cluster.measure_space``."""
+    """Measure the running cluster and build its report. Raises like ``Cluster.measure_space``."""
     space = cluster.measure_space(look.at, look.stopped)
     view = cluster.view()
     rows = judge(view).members
@@ -55,7 +58,7 @@ def add_growth(report: SpaceReport, name: str, before: Space) -> SpaceReport:
 
 
 def add_growth_since_last_backup(report: SpaceReport, view: ClusterView, look: ReadProgress) -> SpaceReport:
-    """Compare with the cluster's newest backup on this machine, if that can be done. Raises Cancelled."""
+    """Add a comparison with the cluster's newest backup on this machine, if possible. Raises Cancelled."""
     own = (one for one in view.known_backups if copy_here(one) and not one.foreign(identity_of(view)))
     backup = next(own, None)
     if backup is None:

@@ -7,7 +7,7 @@ from enum import StrEnum
 
 class GateKind(StrEnum):
     NONE = "none"
-    CONFIRM = "confirm"  # enter
+    CONFIRM = "confirm"  # confirmed with Enter
     PHRASE = "phrase"  # the phrase has to be typed exactly
 
 
@@ -25,12 +25,13 @@ class StepState(StrEnum):
 class Choice(StrEnum):
     """Possible answers at a gate or after a failure."""
 
-    GO = "go"  # pass the gate; Answer.text holds the typed phrase if one is required
+    GO = "go"  # pass the gate; UserAnswer.text holds the typed phrase, if one is required
     RETRY = "retry"
     WAIT = "keep waiting"
     NO = "no"  # at an optional gate: skip the step
-    SKIP = "skip"  # Answer.text holds the typed reason
-    BREAK = "break the lock"  # of another run, if it is stale; Answer.text holds the typed reason
+    SKIP = "skip"  # UserAnswer.text holds the typed reason
+    # Break another run's stale lock. UserAnswer.text holds the typed reason.
+    BREAK = "break the lock"
     STOP = "stop here"
 
 

@@ -1,4 +1,4 @@
-"""Copies a backup that somebody else keeps into the local folder of backups, and verifies it there."""
+"""Copy a backup that is managed elsewhere into the local backup directory, and verify it there."""
 
 from __future__ import annotations
 
@@ -25,19 +25,20 @@ from etcdtui.text import clean
 
 
 def adopt(path: str, view: ClusterView, home: Path) -> tuple[str, Path]:
-    """Copy the one backup at ``path`` into ``home``; returns its stamp and folder. ``path`` is only read.
+    """Copy the single backup at ``path`` into ``backups_directory`` and return its stamp and new directory.
 
-    Raises NotAllowed if it is not to be restored here, and as ``find``, ``open_archive`` and ``prove``.
+    ``path`` is only read. Raises NotAllowed if the backup must not be restored to this cluster. Errors from
+    searching ``path``, opening an archive and verifying the snapshot are passed on.
     """
     with open_archive(_choose(path, find(path, tuple))) as inside, faults(f"{clean(path)} cannot be copied"):
         found = _choose(path, inside)
         snapshot, resources = _pair(found)
         proof = prove(snapshot)
         if not (proof.good or proof.unsealed):
-            raise NotAllowed(proof.verdict, "Take another backup.", code=Refusal.BAD_BACKUP)
+            raise NotAllowed(proof.verdict, "Use another backup.", code=Refusal.BAD_BACKUP)
         written = time.strftime("%Y-%m-%d_%H%M%S", time.localtime(snapshot.stat().st_mtime))
         stamp = stamp_of(snapshot.name) or written
-        # Files that were not taken together may not match: the mark makes a restore ask.
+        # Files that were not written together may not match. The suffix makes a restore ask for confirmation.
         clean_pair = proof.good and found.backup is not None and not found.backup.dirty
         name = stamp if clean_pair else stamp + DIRTY
         folder = home / folder_name(stamp, f"copy-{proof.sha256[:8]}")
@@ -47,7 +48,8 @@ def adopt(path: str, view: ClusterView, home: Path) -> tuple[str, Path]:
         own_folder(folder)
         with alone_in(folder):
             try:
-                # An empty page keeps it from passing for a snapshot once it has a digest.
+                # Pad a raw database file with an empty page, so that it is not mistaken for a snapshot once
+                # it has a digest.
                 padding = proof.facts.page_size if proof.facts and proof.kind is FileKind.COPY_OR_CUT else 0
                 _copy(snapshot, folder / f"snapshot_{name}.db", seal=proof.unsealed, padding=padding)
                 _copy(resources, folder / f"static_kuberesources_{name}.tar.gz")
@@ -64,25 +66,26 @@ def adopt(path: str, view: ClusterView, home: Path) -> tuple[str, Path]:
 def _choose(path: str, found: list[Found]) -> Found:
     usable = [each for each in found if each.snapshot]
     if not usable:
-        raise NotAllowed(f"{clean(path)} holds no snapshot.", "Name another one.", code=Refusal.NO_BACKUP)
+        raise NotAllowed(f"{clean(path)} contains no snapshot.", "Give another path.", code=Refusal.NO_BACKUP)
     if (refusal := usable[0].refusal) and all(each.refusal for each in usable):
         raise refusal
     if len(usable) > 1:
-        # An archive beside a backup may hold something else.
+        # An archive next to a backup may be unrelated, so avoid using one as the example.
         plain = [each for each in usable if not (each.archive or each.refusal)] or usable
         last = max(str(each.shown / each.snapshot.name) for each in plain if each.snapshot)
-        unpack = "Unpack it, and name" if usable[0].shown != usable[0].folder else "Name"
+        unpack = "Unpack it and specify" if usable[0].shown != usable[0].folder else "Specify"
         raise NotAllowed(
-            f"{clean(path)} holds {len(usable)} backups, or files that may be one.",
-            f"{unpack} one of them, as {clean(last)}.",
+            f"{clean(path)} contains {len(usable)} backups or possible backups.",
+            f"{unpack} one of them, for example {clean(last)}.",
             code=Refusal.SEVERAL_BACKUPS,
         )
     return usable[0]
 
 
 def _pair(found: Found) -> tuple[Path, Path]:
-    """The snapshot or database file, and the second file that belongs to it or lies beside it."""
-    snapshot, stamp = found.snapshot, found.backup.stamp if found.backup else ""
+    """Return the snapshot or database file, and the resources archive that belongs to it or is next to it."""
+    snapshot = found.snapshot
+    stamp = found.backup.stamp if found.backup else ""
     assert snapshot is not None
     if found.backup and found.file.endswith(".tar.gz"):
         snapshot = found.folder / f"snapshot_{stamp}{DIRTY * found.backup.dirty}.db"
@@ -90,16 +93,20 @@ def _pair(found: Found) -> tuple[Path, Path]:
     if len(resources) != 1:
         raise NotAllowed(
             f"A restore needs exactly one static_kuberesources_{stamp or '…'}.tar.gz beside {snapshot.name}.",
-            "Put the two into a folder of their own, and name that. Where it is lost: etcdtui help verify.",
+            "Put both files in a directory of their own and specify that directory. "
+            "If the archive is lost, see: etcdtui help verify",
             code=Refusal.NO_BACKUP,
         )
     return snapshot, resources[0]
 
 
 def _copy(source: Path, target: Path, *, seal: bool = False, padding: int = 0) -> None:
-    """Copy with its time. ``seal``: append ``padding`` zeros and a digest. The same file may be there."""
+    """Copy a file and preserve its modification time. An identical file at ``target`` is left as it is.
+
+    With ``append_digest``, append ``padding`` zero bytes and the SHA-256 digest of the contents.
+    """
     seen, digest = source.stat(), hashlib.sha256()
-    room_for(target.parent, seen.st_size, "Make room there, or set another backups.directory.")
+    room_for(target.parent, seen.st_size, "Free some space there, or change backups.directory.")
     with Landing(target) as landing, source.open("rb") as file:
         landing.take_up(0)
         while block := file.read(BLOCK):
@@ -116,7 +123,7 @@ def _copy(source: Path, target: Path, *, seal: bool = False, padding: int = 0) -
 
 
 def _verify(path: str, view: ClusterView, folder: Path) -> None:
-    """Verify the copy as ``v`` does, which writes its manifest."""
+    """Verify the copy as the ``v`` key does, which also writes its manifest."""
     backup = join_places(list_folder(HERE, folder, view.now))[0]
     if trouble := backup.copies[0].trouble:
         raise NotAllowed(trouble, f"Move that manifest away from {path}.", code=Refusal.BAD_BACKUP)
@@ -125,4 +132,4 @@ def _verify(path: str, view: ClusterView, folder: Path) -> None:
         other = any(check.name == IDENTITY for check in result.against)
         code = Refusal.OTHER_CLUSTER if other else Refusal.BAD_BACKUP
         why = next(check.sentence for check in result.checks if not check.ok)
-        raise NotAllowed(f"{path} is not restored. {why}", "Take another backup.", code=code)
+        raise NotAllowed(f"{path} cannot be restored. {why}", "Use another backup.", code=code)

@@ -25,7 +25,7 @@ SIGN = {Outcome.OK: "✓", Outcome.FAILED: "✗", Outcome.NOT_APPLICABLE: "·"}
 
 @dataclass(frozen=True, slots=True)
 class Arrived:
-    """Both files of a backup in a local folder, and what their verification found."""
+    """The two files of a backup in a local directory, and the results of verifying them."""
 
     made: BackupSet
     proof: Proof
@@ -37,21 +37,28 @@ class Arrived:
         return Path(self.made.directory, manifest_name(self.made))
 
     def reject_if_bad(self) -> CheckResult | None:
-        """The failure if a check did not pass; a manifest from an earlier verification is put aside."""
+        """Return a failed result if any check failed, or None otherwise.
+
+        On failure, a manifest from an earlier verification is moved aside.
+        """
         failed = next((check for check in self.checks if not check.ok), None)
         if failed is None:
             return None
         name = self.resources.name if self.proof.good and not self.resources.good else self.proof.name
-        advice = f"Do not rely on it: move {self.made.directory} away and copy it again, or take another one."
-        said = f"{name} is NOT good: {failed.sentence} {advice} {manifests.refute(self.manifest_path)}"
+        advice = f"Do not rely on it. Move {self.made.directory} away and copy it again, or take a new one."
+        manifest_note = manifests.refute(self.manifest_path)
+        said = f"{name} is NOT good: {failed.sentence} {advice} {manifest_note}"
         return CheckResult(False, said.rstrip(), code=Refusal.BAD_BACKUP)
 
     def keep(self, manifest: Manifest, known: Iterable[Manifest] = ()) -> Manifest:
-        """Write the manifest, with what earlier ones of the same files tell: the local rehearsal, versions,
-        time and host of the backup, other copies."""
+        """Merge earlier manifests of the same files into ``manifest``, write it and return it.
+
+        Earlier manifests contribute the local rehearsal, the versions, the time and host of the backup, and
+        other copies.
+        """
         with manifests.alone_with(self.manifest_path):
             local = None
-            with suppress(EtcdTuiError):  # it is invalid
+            with suppress(EtcdTuiError):  # an invalid manifest is ignored
                 local = manifests.read(self.manifest_path)
             for earlier in (local, *known):
                 if earlier is not None and earlier.snapshot.sha256 == manifest.snapshot.sha256:
@@ -61,9 +68,10 @@ class Arrived:
 
 
 def prove_arrived(folder: Path, place: str, digests: Mapping[str, str], report: Reporter) -> Arrived:
-    """Verify every byte of the files that came from ``place`` with ``digests`` (name: SHA-256).
+    """Verify every byte of the files that were downloaded from ``origin``.
 
-    Raises NotAllowed, LocalFault, Unreadable, Cancelled.
+    ``digests`` maps each file name to its expected SHA-256. Raises NotAllowed, LocalFault, Unreadable,
+    Cancelled.
     """
     with faults(f"{folder} cannot be read"):
         sets = join(
@@ -74,14 +82,14 @@ def prove_arrived(folder: Path, place: str, digests: Mapping[str, str], report: 
     snapshot, stopped = folder / sets[0].snapshot.name, report.cancelled.is_set
     proof = prove(
         snapshot,
-        progress=lambda done, total: report.moved(Moved(f"the proof of {snapshot.name}", done, total)),
+        progress=lambda done, total: report.moved(Moved(f"verification of {snapshot.name}", done, total)),
         cancelled=stopped,
     )
     resources = prove_resources(folder / sets[0].resources.name, cancelled=stopped)
     if {proof.name: proof.sha256, resources.name: resources.sha256} == digests:
-        arrival = Check("arrival", Outcome.OK, f"Both SHA-256 are those of the files that came from {place}.")
+        arrival = Check("arrival", Outcome.OK, f"Both SHA-256 digests match the files from {place}.")
     else:
-        said = f"A file is not the one that was fetched from {place}: its SHA-256 is another."
+        said = f"A file has changed since it was fetched from {place}: its SHA-256 does not match."
         arrival = Check("arrival", Outcome.FAILED, said)
     checks = (*named_checks(proof, resources), arrival)
     for check in checks:
@@ -90,12 +98,16 @@ def prove_arrived(folder: Path, place: str, digests: Mapping[str, str], report: 
 
 
 def named_checks(proof: Proof, resources: ResourcesProof) -> list[Check]:
-    """The checks of both files, with a prefix for those of the second."""
+    """Return the checks of both files. Checks of the resources archive get the prefix "resources"."""
     return [*proof.checks, *(replace(check, name=f"resources {check.name}") for check in resources.checks)]
 
 
 def _merge(manifest: Manifest, earlier: Manifest, *, rehearsal: bool) -> Manifest:
-    """``rehearsal``: keep its result too, which a new verification does not invalidate."""
+    """Return ``manifest`` completed with the details from an earlier one.
+
+    With ``keep_rehearsal``, the earlier rehearsal result is kept too. A new verification does not invalidate
+    it.
+    """
     rehearsed = [check for check in earlier.checks if rehearsal and check.name == RESTORED]
     places = {copy.place for copy in manifest.copies}
     return replace(

@@ -1,4 +1,4 @@
-"""Checks before a backup is taken, and of its two files on the host afterwards."""
+"""Checks that run before a backup is taken, and checks of its two files on the host afterwards."""
 
 from __future__ import annotations
 
@@ -18,8 +18,9 @@ from etcdtui.refusals import Refusal
 from etcdtui.remote.runner import Runner
 from etcdtui.text import age, listed, size
 
-ROOT = 15.0  # seconds for checking root access
-YOUNG = 24 * 3600.0  # seconds after an installation until its first certificates have been renewed
+ROOT = 15.0  # seconds
+# Time from installation until the cluster's first certificates have been renewed.
+YOUNG = 24 * 3600.0
 
 
 @precheck(Refusal.NO_HOST)
@@ -31,9 +32,10 @@ def still_right(world: StepContext, decided: BackupDecision) -> CheckResult:
         return CheckResult(False, f"{decided.host} is no longer known as a host of {view.name}.")
     candidate = choice.assess(view, host, decided.layout, decided.need)
     if isinstance(candidate, choice.Unfit):
-        return CheckResult(False, f"No backup from {decided.host} now: {candidate.why}. Plan it again.")
+        return CheckResult(False, f"Cannot back up {decided.host} now: {candidate.why}. Make a new plan.")
     sentence = f"{decided.host} is healthy, {size(candidate.disk.free)} free on {candidate.disk.path}."
-    rollout, doubts = choice.api_word(view), (choice.unchecked_word(view, host), choice.ill_word(view))
+    rollout = choice.api_word(view)
+    doubts = (choice.unchecked_word(view, host), choice.ill_word(view))
     if choice.is_rollout_known(view):
         return pass_with(f"{sentence} {rollout}", *doubts)
     return pass_with(sentence, rollout, *doubts)
@@ -45,7 +47,7 @@ def root(world: StepContext, decided: BackupDecision) -> CheckResult:
 
 
 def check_script(runner: Runner, sudo: Sequence[str], host: str, script: str) -> CheckResult:
-    """Whether ``script`` can be run as root."""
+    """Check that ``script`` can be run as root."""
     done = runner.run((*sudo, "test", "-x", script), timeout=ROOT)
     stderr = last_words(done.err())
     if done.ok:
@@ -53,12 +55,12 @@ def check_script(runner: Runner, sudo: Sequence[str], host: str, script: str) ->
     if "sudo" in stderr:
         return CheckResult(
             False,
-            f"Commands cannot be run as root on {host}: {stderr}. Allow the login user sudo without a "
-            "password there, as OpenShift does for core.",
+            f"Commands cannot be run as root on {host}: {stderr}. Give the login user passwordless sudo "
+            "there, as OpenShift does for core.",
         )
     if stderr:
-        return CheckResult(False, f"{script} on {host} cannot be looked at: {stderr}.")
-    return CheckResult(False, f"{script} is not on {host}, or is no program.")
+        return CheckResult(False, f"Cannot check {script} on {host}: {stderr}.")
+    return CheckResult(False, f"{script} is missing on {host} or is not executable.")
 
 
 @deferred
@@ -67,12 +69,14 @@ def verified(world: StepContext, decided: BackupDecision) -> CheckResult:
     listing = proof.list_folder(runner, sudo, decided.folder)
     made = decided.found_in(listing, world)
     if made is None and decided.stamp:
-        return CheckResult(False, f"{decided.folder} on {decided.host} holds no backup {decided.stamp} now.")
+        return CheckResult(
+            False, f"The backup {decided.stamp} is no longer in {decided.folder} on {decided.host}."
+        )
     if made is None:
         return CheckResult(
             False,
-            f"The script succeeded, but {decided.folder} on {decided.host} holds no backup of this run. "
-            "Look at the script's output and into that folder.",
+            f"The script succeeded, but {decided.folder} on {decided.host} has no backup from this run. "
+            "Check the script's output and that directory.",
         )
     bad = proof.complaint(made, decided.in_use)
     if bad:
@@ -81,11 +85,11 @@ def verified(world: StepContext, decided: BackupDecision) -> CheckResult:
     if verification.checksum is False:
         return CheckResult(
             False,
-            f"{_snapshot(made)} on {decided.host} does not fit its own checksum: it is damaged. Do not "
-            "rely on it, take another one.",
+            f"{_snapshot(made)} on {decided.host} is damaged: its checksum does not match. "
+            "Do not rely on it. Take another backup.",
         )
     if verification.broken or not verification.entries:
-        trouble = verification.broken or "it holds nothing"
+        trouble = verification.broken or "the archive is empty"
         return CheckResult(
             False,
             f"The static resources of the backup {made.stamp} on {decided.host} cannot be unpacked: "
@@ -98,9 +102,10 @@ def _success(
     decided: BackupDecision, made: BackupSet, verification: proof.HostVerification, listing: proof.Listing
 ) -> CheckResult:
     files = listed([f"{f.name} ({size(f.size)})" for f in sorted(made.files, key=lambda f: f.name)])
-    there, modes = f"{files} are in {decided.folder} on {decided.host}.", proof.modes(made, listing.owners)
+    there = f"{files} are in {decided.folder} on {decided.host}."
+    modes = proof.modes(made, listing.owners)
     if verification.checksum:
-        proven = "The snapshot fits its checksum and the static resources can be unpacked."
+        proven = "The snapshot matches its checksum and the static resources can be unpacked."
         return pass_with(f"{there} {proven}", modes)
     unproven = "The static resources can be unpacked; the snapshot's checksum could not be computed there."
     return pass_with(there, unproven, modes)
@@ -117,17 +122,17 @@ def left_behind(world: StepContext, decided: BackupDecision) -> CheckResult:
     left = [s for s in listing.sets if s.stamp in stamps or s.stamp > decided.newest]
     names = [f"{f.name} ({size(f.size)})" for s in left for f in s.files]
     if not names:
-        return CheckResult(True, f"Nothing of it was left behind in {decided.folder}.")
+        return CheckResult(True, f"No files were left behind in {decided.folder}.")
     return CheckResult(
         False,
-        f"Left behind in {decided.folder} on {decided.host}, and no backup: {listed(names)}. Remove them "
-        "when nobody else is taking a backup there.",
+        f"Files left behind in {decided.folder} on {decided.host} are not a usable backup: "
+        f"{listed(names)}. Remove them when nobody else is taking a backup there.",
     )
 
 
 @deferred
 def young(world: StepContext, cluster: str) -> Gate:
-    """A confirmation for a backup of a new cluster whose first certificates are not renewed yet."""
+    """Ask for confirmation if the cluster is so new that its first certificates have not been renewed yet."""
     facts = world.view().api.current(world.now(), FRESH_API)
     if facts is None or facts.installed is None or world.now() - facts.installed >= YOUNG:
         return Gate()
@@ -135,6 +140,6 @@ def young(world: StepContext, cluster: str) -> Gate:
     return Gate(
         GateKind.CONFIRM,
         prompt=f"{cluster} was installed only {ago} ago. Take a backup anyway?",
-        facts=(("Risk", "its certificates expire soon: a restore from it later fails"),),
+        facts=(("Risk", "its certificates expire soon, so a later restore will fail"),),
         action="Take it",
     )

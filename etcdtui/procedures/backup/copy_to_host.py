@@ -15,8 +15,10 @@ from etcdtui.text import size
 def copy_to_host(
     runner: Runner, sudo: Sequence[str], files: Iterable[File], source: Path, folder: str, report: Reporter
 ) -> None:
-    """Upload ``files`` from the folder ``source`` here into ``folder`` there, compared by SHA-256. Raises as
-    ``deliver``."""
+    """Upload ``files`` from ``local_directory`` to ``remote_directory`` and compare their SHA-256 digests.
+
+    Errors from the upload are passed on.
+    """
     for file in files:
         deliver(
             runner,

@@ -1,4 +1,4 @@
-"""Decisions of a backup plan, as stored in its record, and values derived from them."""
+"""The decision that a backup plan stores in its record, and values derived from it."""
 
 from __future__ import annotations
 
@@ -24,7 +24,8 @@ class Retention:
     here: Rule
     hosts: Rule
     stores: Mapping[str, Rule]
-    directory: str = ""  # the local one that ``here`` is for; empty: the configured one
+    # The local directory that ``here`` applies to; empty means the configured one
+    directory: str = ""
 
     @classmethod
     def of(cls, locations: BackupLocations) -> Retention:
@@ -32,8 +33,11 @@ class Retention:
         return cls(locations.rule, locations.rule_on_hosts, stores, str(locations.folder))
 
     def apply(self, locations: BackupLocations) -> BackupLocations:
-        """The same locations with these rules. A store without one loses nothing, nor does the local
-        directory of another route, by which the run is resumed."""
+        """Return ``locations`` with these rules in place of the configured ones.
+
+        Nothing is pruned from a store that has no rule here. The same goes for the local directory if the run
+        is resumed by another route, which has a different directory.
+        """
         stores = tuple(replace(store, rule=self.stores.get(store.name, Rule())) for store in locations.stores)
         here = self.here if self.directory in ("", str(locations.folder)) else Rule()
         return replace(locations, stores=stores, rule=here, rule_on_hosts=self.hosts)
@@ -41,21 +45,22 @@ class Retention:
 
 @dataclass(frozen=True, slots=True)
 class BackupDecision:
-    """All decisions of a plan."""
+    """Everything that was decided when a backup was planned."""
 
     host: str
     layout: Layout
     need: int  # bytes that must be free
     expected: int  # expected size of the snapshot in bytes; 0 if unknown
     in_use: int  # bytes in use in the database
-    newest: str  # stamp of the newest backup in that folder before this one
+    newest: str  # stamp of the newest backup that was already in the directory
     stores: tuple[str, ...] = ()
-    thin: bool = False  # old backups are pruned at the end
-    stamp: str = ""  # of an existing backup; empty: this run takes one
-    rules: Retention | None = None  # None: those that are configured when the step runs
+    thin: bool = False  # whether old backups are pruned at the end
+    stamp: str = ""  # stamp of an existing backup; empty if this run takes a new one
+    rules: Retention | None = None  # None means the rules configured when the step runs
     second: str = ""  # second node that gets a copy, if any
-    second_pod: str = ""  # its node name, if only a debug pod reaches it
-    no_second: str = ""  # why no other node gets the wanted copy, without a final dot
+    # name of the second node, if it can only be reached through a debug pod
+    second_pod: str = ""
+    no_second: str = ""  # why no second node gets the requested copy, without a full stop
 
     @property
     def folder(self) -> str:
@@ -66,19 +71,19 @@ class BackupDecision:
         return self.layout.at(self.layout.backup_script)
 
     def found_in(self, listing: proof.Listing, world: StepContext) -> BackupSet | None:
-        """This plan's backup in the list of a folder."""
+        """Return this plan's backup from a directory listing, or None if it is not there."""
         if self.stamp:
             return next((s for s in listing.sets if s.stamp == self.stamp), None)
         return proof.made_by(listing, world.output_of("take"), self.newest)
 
     def made(self, world: StepContext) -> BackupSet:
-        """This plan's backup on the host. Raises NotAllowed if it is gone."""
+        """Return this plan's backup on the host. Raises NotAllowed if it is gone."""
         listing = proof.list_folder(world.runner(self.host), self.layout.sudo, self.folder)
         found = self.found_in(listing, world)
         if found is None:
             raise NotAllowed(
                 f"The backup {self.stamp or 'of this run'} is no longer in {self.folder} on {self.host}.",
-                "Somebody removed it: take another one.",
+                "It has been removed. Take another one.",
                 code=Refusal.NO_BACKUP,
             )
         return found
@@ -86,7 +91,7 @@ class BackupDecision:
 
 @dataclass(frozen=True, slots=True)
 class BackupFolders:
-    """Locations of one backup: its local folder, and the prefix of its object names in stores."""
+    """Where one backup is kept: its local directory, and the prefix of its object names in stores."""
 
     folder: Path
     prefix: str

@@ -1,7 +1,7 @@
-"""Download and verification of a backup: both files with digests, then every byte.
+"""Download both files of a backup, compare their digests, and then verify every byte.
 
-The facts from the host are saved beside the files (``Arrival``), so that later steps do not
-need the host, which may fail next.
+What was learned from the host is saved next to the files (``DownloadRecord``), so that later steps do not
+need the host, which may fail at any time.
 """
 
 from __future__ import annotations
@@ -41,10 +41,10 @@ FoldersOf = Callable[[StepContext], BackupFolders]
 
 @dataclass(frozen=True, slots=True)
 class Arrival:
-    """Facts about a downloaded backup on its host. ``taken`` is epoch seconds by our clock.
+    """What was known about a downloaded backup on its host.
 
-    ``digests`` (name -> SHA-256 in hex) were computed on the host.
-    ``just_taken``: by the run that downloaded it.
+    ``taken`` is in epoch seconds on the local clock. ``digests`` maps file names to SHA-256 digests in hex,
+    as computed on the host. ``just_taken`` is true if the same run took and downloaded the backup.
     """
 
     host: str
@@ -55,12 +55,12 @@ class Arrival:
     just_taken: bool
 
     def keep(self, folder: Path) -> None:
-        """Raises LocalFault."""
+        """Write the record into ``directory``. Raises LocalFault."""
         replace_small(folder / NAME, json.dumps(asdict(self)).encode())
 
     @classmethod
     def of(cls, folder: Path) -> Arrival | None:
-        """None if ``folder`` has no download of ours. Raises LocalFault."""
+        """Read the record in ``directory``, or return None if there is no valid one. Raises LocalFault."""
         path = folder / NAME
         if not path.exists():
             return None
@@ -74,7 +74,7 @@ class Arrival:
 
 @deferred
 def folders_of(world: StepContext, decided: BackupDecision) -> BackupFolders:
-    """Locations of this run's backup; the host is queried only before the download."""
+    """Return the paths of this run's backup. The host is queried only if it has not been downloaded yet."""
     stamps = (decided.stamp,) if decided.stamp else backup_proof.stamps_in(world.output_of("take"))
     for stamp in stamps:
         homes = BackupFolders.of(world.backup_locations, stamp, decided.host)
@@ -103,7 +103,7 @@ def download_files(world: StepContext, report: Reporter, decided: BackupDecision
     taken = _taken(world.view(), made, just_taken=not decided.stamp)
     Arrival(made.host, made.directory, made.stamp, taken, digests, not decided.stamp).keep(homes.folder)
     total = size(sum(file.size for file in fetched))
-    return CheckResult(True, f"Both files ({total}) are in {homes.folder}, SHA-256 compared.")
+    return CheckResult(True, f"Both files ({total}) are in {homes.folder}, and their SHA-256 digests match.")
 
 
 @deferred_work
@@ -113,8 +113,8 @@ def prove_here(world: StepContext, report: Reporter, homes_of: FoldersOf) -> Che
     arrival = Arrival.of(folder)
     if arrival is None:
         raise NotAllowed(
-            f"Nothing was brought to {folder} by etcdtui.",
-            "Bring it off the cluster again.",
+            f"etcdtui has not downloaded a backup to {folder}.",
+            "Copy it from the cluster again.",
             code=Refusal.NO_BACKUP,
         )
     with alone_in(folder):
@@ -127,15 +127,15 @@ def _prove(world: StepContext, report: Reporter, folder: Path, arrival: Arrival)
         return rejected
     proof, view, now = came.proof, world.view(), world.now()
     assert proof.facts is not None
-    # A merely remembered cluster ID does not invalidate a backup that was taken here a moment ago.
+    # A cluster ID that is only cached must not invalidate a backup that was just taken from this cluster.
     present = ClusterVersion() if view.openshift_remembered and arrival.just_taken else view.openshift
     whose = identify(proof.facts, replace(identity_of(view), openshift=present))
     report.say(f"{SIGN[whose.check.outcome]} {whose.check.name}: {whose.sentence}")
     refused = CheckResult(
-        False, f"{proof.name} is not to be restored here. {whose.sentence}", code=Refusal.OTHER_CLUSTER
+        False, f"{proof.name} must not be restored here. {whose.sentence}", code=Refusal.OTHER_CLUSTER
     )
     if whose.foreign and not proof.facts.openshift.other_than(present):
-        return refused  # no manifest: it could not name the other cluster
+        return refused  # write no manifest, because it could not name the other cluster
     copies = (
         Copy(arrival.host, arrival.directory, manifests.moment(now), "sha256 made there"),
         Copy(HERE.label, str(folder), manifests.moment(now), "sha256 made here"),
@@ -152,25 +152,29 @@ def _prove(world: StepContext, report: Reporter, folder: Path, arrival: Arrival)
         present=present,
         just_taken=arrival.just_taken,
     )
-    manifest = came.keep(manifest, [c.manifest for b in view.known_backups for c in b.copies if c.manifest])
+    known_manifests = [c.manifest for b in view.known_backups for c in b.copies if c.manifest]
+    manifest = came.keep(manifest, known_manifests)
     if whose.foreign:
         return refused
     if not manifest.good:
         return CheckResult(
-            False, f"{proof.name} is whole, but {manifests.NOT_RESTORED}", code=Refusal.BAD_BACKUP
+            False, f"{proof.name} is intact, but {manifests.NOT_RESTORED}", code=Refusal.BAD_BACKUP
         )
     said = [proof.verdict, came.resources.verdict]
     warnings: list[str] = []
     if live := [e.status.value.revision for e in view.endpoints if e.status.value is not None]:
-        ahead = proof.facts.last_revision > max(live)
-        (warnings if ahead else said).append(behind(proof.facts.last_revision, max(live)))
+        comparison = behind(proof.facts.last_revision, max(live))
+        if proof.facts.last_revision > max(live):
+            warnings.append(comparison)
+        else:
+            said.append(comparison)
     if whose.foreign is None:
-        warnings.append(f"{whose.sentence} A restore asks to type that you accept it.")
+        warnings.append(f"{whose.sentence} A restore will ask you to type a confirmation.")
     return pass_with(" ".join(said), *warnings)
 
 
 def _taken(view: ClusterView, made: BackupSet, *, just_taken: bool) -> float:
-    """When the snapshot was written, by our clock."""
+    """Return the time at which the snapshot was written, on the local clock."""
     facts = next((h.facts.value for h in view.hosts if h.name == made.host), None)
     offset = facts.clock_offset if facts else None
     written = (made.snapshot.modified if made.snapshot else made.finished) - (offset or 0.0)

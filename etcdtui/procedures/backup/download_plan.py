@@ -24,7 +24,7 @@ KIND = "bring"
 
 @dataclass(frozen=True, slots=True)
 class DownloadRequest:
-    """Copy the backup with this time stamp from this host, and verify it."""
+    """A request to copy the backup with this time stamp from this host and verify it."""
 
     stamp: str
     host: str
@@ -49,7 +49,7 @@ def plan(
     *,
     procedure_id: str,
 ) -> Procedure:
-    """Copy ``backup`` from its host to this machine and all stores. Raises NotAllowed."""
+    """Plan to copy ``backup`` from its host to this machine and all stores. Raises NotAllowed."""
     if not backup.complete:
         raise NotAllowed(
             f"The backup {backup.stamp} on {backup.host} is incomplete: {backup.completeness.value}.",
@@ -57,7 +57,7 @@ def plan(
             code=Refusal.BAD_BACKUP,
         )
     layout = layout_of(backup.host)
-    # It may be in a folder other than the configured one.
+    # The backup may be in a directory other than the configured one.
     layout = replace(layout, backups=backup.directory.removeprefix(layout.root))
     decided = BackupDecision(
         host=backup.host,
@@ -69,7 +69,7 @@ def plan(
         stores=tuple(store.name for store in locations.stores),
         stamp=backup.stamp,
     )
-    reasons = ("The files alone do not tell the versions of OpenShift and etcd.",)
+    reasons = ("The OpenShift and etcd versions cannot be determined from the files alone.",)
     return build(procedure_id, view.name, decided, reasons)
 
 

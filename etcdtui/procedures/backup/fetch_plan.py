@@ -26,8 +26,10 @@ KIND = "fetch"
 
 @dataclass(frozen=True, slots=True)
 class FetchRequest:
-    """Download the backup with this stamp from ``store`` (default: the best one), decrypted with ``identity``
-    or the configured file."""
+    """A request to download the backup with this stamp from ``store`` (default: the best one).
+
+    An encrypted backup is decrypted with ``identity``, or with the configured identity file.
+    """
 
     stamp: str
     store: str | None = None
@@ -41,14 +43,17 @@ class FetchRequest:
 
 
 def named(view: ClusterView, stamp: str, store: str | None = None) -> Backup:
-    """The backup with that stamp in ``store``, or in any store. Raises NotAllowed."""
+    """Return the backup with that stamp. Raises NotAllowed.
+
+    One that is in ``store`` (default: any store) is preferred.
+    """
     found = [b for b in view.known_backups if b.stamp == stamp]
     if not found:
         silent = [seen.place.label for seen in view.places if not seen.listed]
-        more = f" Not listed now: {listed(silent)}." if silent else ""
+        more = f" Currently unavailable: {listed(silent)}." if silent else ""
         raise NotAllowed(
             f"No backup is called {stamp}.{more}",
-            f"Take a time stamp as {name_command('backups')} shows it, 2026-11-23_020004.",
+            f"Use a time stamp as {name_command('backups')} shows it, such as 2026-11-23_020004.",
             code=Refusal.NO_BACKUP,
         )
     there = [b for b in found if _store_copies(b, store)]
@@ -56,7 +61,7 @@ def named(view: ClusterView, stamp: str, store: str | None = None) -> Backup:
         places = listed([", ".join(b.places) for b in there])
         raise NotAllowed(
             f"Several different backups are called {stamp}: {places}.",
-            "Name the store with --store.",
+            "Specify the store with --store.",
             code=Refusal.SEVERAL_BACKUPS,
         )
     return there[0] if there else found[0]
@@ -71,11 +76,11 @@ def plan(
     procedure_id: str,
     identity: Path | None = None,
 ) -> Procedure:
-    """Download ``backup`` from ``store`` (default: the best one that has it). Raises NotAllowed."""
+    """Plan to download ``backup`` from ``store`` (default: the best one that has it). Raises NotAllowed."""
     here = backup.copy_in(HERE)
     if here is not None and here.proven and not here.encrypted:
         raise NotAllowed(
-            f"The backup {backup.stamp} is on this machine already, and verified.", code=Refusal.NOTHING_TO_DO
+            f"The backup {backup.stamp} is already on this machine and verified.", code=Refusal.NOTHING_TO_DO
         )
     copy = _chosen(view, locations, backup, store)
     name = copy.place.name
@@ -88,10 +93,10 @@ def plan(
         copy.encrypted,
         str(identity) if identity else "",
     )
-    reasons = [f"{size(copy.set.size)} are downloaded from “{name}”."]
+    reasons = [f"{size(copy.set.size)} will be downloaded from “{name}”."]
     if copy.encrypted:
         key = fetch_steps.identity_of(locations.store(name), wanted.identity)
-        reasons.append(f"It is encrypted there, and decrypted here with the identity in {key}.")
+        reasons.append(f"The backup is encrypted and will be decrypted with the identity in {key}.")
     foreign = ""
     if foreign_to(view, backup):
         foreign = "It is a backup of ANOTHER cluster, or of this one before it was reinstalled."
@@ -108,15 +113,15 @@ def _store_copies(backup: Backup, store: str | None) -> list[BackupCopy]:
 
 
 def _chosen(view: ClusterView, locations: BackupLocations, backup: Backup, store: str | None) -> BackupCopy:
-    """The copy to download: from a store that can be listed now, and preferably unencrypted."""
+    """Return the copy to download. Prefer a store that is available now, then an unencrypted copy."""
     if store is not None:
         locations.store(store)
     found = _store_copies(backup, store)
     where = store or "a store"
     if not found:
         raise NotAllowed(
-            f"The backup {backup.stamp} is not in {where}, it is in {listed(backup.places)}.",
-            "To copy it from a host, press b in its details in the dashboard.",
+            f"The backup {backup.stamp} is not in {where}. It is in {listed(backup.places)}.",
+            "To copy it from a host, open its details in the dashboard and press b.",
             code=Refusal.NO_BACKUP,
         )
     whole = [copy for copy in found if copy.proven]
@@ -124,7 +129,7 @@ def _chosen(view: ClusterView, locations: BackupLocations, backup: Backup, store
         first = found[0]
         raise NotAllowed(
             f"The copy of {backup.stamp} in {first.place.label} cannot be relied on: {_lacking(first)}",
-            "Take another place, or another backup.",
+            "Use another location or another backup.",
             code=Refusal.BAD_BACKUP,
         )
     listed_now = {seen.place for seen in view.places if seen.listed}
@@ -134,16 +139,16 @@ def _chosen(view: ClusterView, locations: BackupLocations, backup: Backup, store
 
 def _lacking(copy: BackupCopy) -> str:
     if not copy.complete:
-        return "not both files are there."
+        return "one of its two files is missing."
     if copy.trouble:
         return copy.trouble
     if copy.manifest is None:
-        return "its manifest was not read yet." if copy.unread else "it has no manifest."
+        return "its manifest has not been read yet." if copy.unread else "it has no manifest."
     return "its files do not match its manifest, or were not verified."
 
 
 def build(procedure_id: str, cluster: str, decided: Wanted, reasons: tuple[str, ...] = ()) -> Procedure:
-    stays = f"What was downloaded is kept; {WriteKey.RESUME} continues from there."
+    stays = f"Downloaded data is kept, and {WriteKey.RESUME} continues from there."
     steps = (
         Step(
             key="fetch",
@@ -157,7 +162,7 @@ def build(procedure_id: str, cluster: str, decided: Wanted, reasons: tuple[str, 
         Step(
             key="prove",
             title="Verify the backup",
-            why="Every page of the database is read: a store's disk may have changed bits.",
+            why="Every page of the database is read, in case the store has corrupted it.",
             action=LocalWork(fetch_steps.prove_here(decided)),
             cancel=stays,
             skippable=False,

@@ -1,6 +1,7 @@
-"""Steps for fetching a backup from a store: download, decrypt, compare with the manifest, verify.
+"""Steps that fetch a backup from a store: download, decrypt, compare with the manifest, and verify.
 
-The store's manifest is saved beside the files (``NAME``), so that later steps do not need the store.
+The store's manifest is saved next to the files (``FETCHED_MANIFEST_FILE``), so that later steps do not need
+the store.
 """
 
 from __future__ import annotations
@@ -38,10 +39,11 @@ KEPT = frozenset({IDENTITY, RESTORED})
 
 @dataclass(frozen=True, slots=True)
 class Wanted:
-    """The requested backup, as stored in the record.
+    """The backup to fetch, as stored in the run's record.
 
-    ``directory`` and ``manifest`` are object names in ``store``, ``folder`` is its local name. ``identity``
-    is the requested file; empty: the one configured at that time.
+    ``directory`` and ``manifest`` are object names in ``store``. ``folder`` is the name of the local
+    directory. ``identity`` is the requested identity file; if it is empty, the one configured when the step
+    runs is used.
     """
 
     stamp: str
@@ -59,17 +61,17 @@ class _Piece:
 
     file: File
     object: str
-    size: int  # bytes of the object
-    sha256: str | None  # of the object; None if the manifest does not have it
+    size: int  # size of the object in bytes
+    sha256: str | None  # digest of the object; None if the manifest does not have it
 
 
 def identity_of(store: ConfiguredStore, asked: str) -> Path:
-    """The identity file for decrypting a store's backups. Raises NotAllowed if none is known."""
+    """Return the identity file that decrypts a store's backups. Raises NotAllowed if none is known."""
     path = Path(asked) if asked else store.identity
     if path is None:
         raise NotAllowed(
-            f"What is in {store.name} is encrypted with age, and no identity is known that opens it.",
-            'Name its file: age_identity = "~/key.txt" in clusters.toml, or --identity FILE.',
+            f"The backups in {store.name} are encrypted with age, and no identity is set to decrypt them.",
+            'Set age_identity = "~/key.txt" in clusters.toml, or pass --identity FILE.',
             code=Refusal.ENCRYPTED,
         )
     return path
@@ -77,12 +79,12 @@ def identity_of(store: ConfiguredStore, asked: str) -> Path:
 
 @deferred_work
 def fetch_files(context: StepContext, report: Reporter, wanted: Wanted) -> CheckResult:
-    """Download both files, the small one first: it shows early whether the identity fits."""
+    """Download both files. The smaller one comes first, so that a wrong identity is noticed early."""
     folder = context.backup_locations.locate(wanted.folder)
     own_folder(folder)
     with alone_in(folder):
         if (manifest := _noted(folder)) is not None and _all_here(folder, manifest):
-            return CheckResult(True, f"Both files are in {folder} already.")
+            return CheckResult(True, f"Both files are already in {folder}.")
         return _fetch(context.backup_locations.store(wanted.store), wanted, folder, report)
 
 
@@ -100,9 +102,9 @@ def _fetch(configured: ConfiguredStore, wanted: Wanted, folder: Path, report: Re
             made = _opened(store, piece, folder, identity, report)
         report.say(f"{made.name}  {size(made.size)}  sha256 {made.sha256}")
     total = size(sum(piece.file.size for piece in pieces))
-    words = ", opened here" if identity else ""
+    words = ", decrypted" if identity else ""
     return CheckResult(
-        True, f"Both files ({total}{words}) are in {folder}, their SHA-256 as the manifest says."
+        True, f"Both files ({total}{words}) are in {folder}, and their SHA-256 digests match the manifest."
     )
 
 
@@ -119,14 +121,14 @@ def _plain(store: Store, piece: _Piece, folder: Path, report: Reporter) -> File:
 
 
 def _opened(store: Store, piece: _Piece, folder: Path, identity: Path, report: Reporter) -> File:
-    """Download the encrypted object into a hidden file, then decrypt it.
-    Raises also as ``encryption.decrypt``."""
+    """Download the encrypted object into a hidden file, then decrypt it. Decryption errors are passed on."""
     from etcdtui.stores.encryption import CannotDecrypt, WrongIdentity, decrypt, identities_in
 
-    target, sealed = folder / piece.file.name, folder / f".{piece.file.name}{AGE}"
+    target = folder / piece.file.name
+    sealed = folder / f".{piece.file.name}{AGE}"
     if landed(target):
         return fetch(store, piece.object, target, size=piece.file.size, sha256=piece.file.sha256)
-    identities_in(identity)  # fails before the download if it is unusable
+    identities_in(identity)  # fail before the download if the identity is unusable
     if not _is_there(sealed, piece, report):
         with faults(f"{sealed} cannot be removed"):
             sealed.unlink(missing_ok=True)
@@ -143,7 +145,7 @@ def _opened(store: Store, piece: _Piece, folder: Path, identity: Path, report: R
     try:
         made = decrypt(sealed, target, identity, report.moved, report.cancelled, expected=holds)
     except WrongIdentity:
-        raise  # the file is kept, because another identity may fit
+        raise  # keep the file, because another identity may decrypt it
     except CannotDecrypt:
         sealed.unlink(missing_ok=True)
         raise
@@ -153,7 +155,10 @@ def _opened(store: Store, piece: _Piece, folder: Path, identity: Path, report: R
 
 
 def _is_there(sealed: Path, piece: _Piece, report: Reporter) -> bool:
-    """Whether an earlier attempt downloaded the object. Without a known digest, decryption will tell."""
+    """Return whether an earlier attempt downloaded the object.
+
+    If its digest is unknown, only the size is compared; decryption will detect any damage.
+    """
     if not landed(sealed) or sealed.stat().st_size != piece.size:
         return False
     return piece.sha256 is None or sha256_of(sealed, report.cancelled) == piece.sha256
@@ -171,12 +176,12 @@ def _prove(context: StepContext, wanted: Wanted, folder: Path, report: Reporter)
     fetched_manifest = _noted(folder)
     if fetched_manifest is None:
         raise NotAllowed(
-            f"Nothing was fetched to {folder} by etcdtui.", "Fetch it again.", code=Refusal.NO_BACKUP
+            f"etcdtui has not fetched a backup to {folder}.", "Fetch it again.", code=Refusal.NO_BACKUP
         )
     digests = {file.name: file.sha256 for file in fetched_manifest.files}
     if {stamp_of(name) for name in digests} != {wanted.stamp}:
-        said = f"{folder} does not hold the backup {clean(wanted.stamp)}: {clean(', '.join(digests))}."
-        raise NotAllowed(said, "Take another one.", code=Refusal.BAD_BACKUP)
+        said = f"{folder} does not contain the backup {clean(wanted.stamp)}: {clean(', '.join(digests))}."
+        raise NotAllowed(said, "Use another backup.", code=Refusal.BAD_BACKUP)
     came = prove_arrived(folder, wanted.store, digests, report)
     if rejected := came.reject_if_bad():
         return rejected
@@ -191,25 +196,27 @@ def _prove(context: StepContext, wanted: Wanted, folder: Path, report: Reporter)
     whose = identify(proof.facts, backup_inventory.identity_of(context.view()))
     if not manifest.good:
         return CheckResult(
-            False, f"{proof.name} is here whole, but {manifests.NOT_RESTORED}", code=Refusal.BAD_BACKUP
+            False, f"{proof.name} arrived intact, but {manifests.NOT_RESTORED}", code=Refusal.BAD_BACKUP
         )
     if whose.foreign and manifest.openshift_id != fetched_manifest.openshift_id:
-        said = f"{proof.name} is not to be restored here. {whose.sentence}"
+        said = f"{proof.name} must not be restored here. {whose.sentence}"
         return CheckResult(False, said, code=Refusal.OTHER_CLUSTER)
     note = "" if whose.foreign is False else whose.sentence
     return pass_with(f"{proof.verdict} {came.resources.verdict} Both are in {folder}.", note)
 
 
 def _manifest_there(store: Store, wanted: Wanted) -> tuple[bytes, Manifest]:
-    """The store's manifest. Raises BadManifest, and NotAllowed if it is not of
-    a verified backup with both files."""
+    """Return the store's manifest, both raw and parsed.
+
+    Raises BadManifest, or NotAllowed if it does not describe a verified backup with both files.
+    """
     name = f"{wanted.directory}/{wanted.manifest}"
     raw = manifests.raw_in(store, name)
     manifest = manifests.parsed(raw, f"{name} of {store.name}")
     if not manifest.good or manifest.resources is None:
         raise NotAllowed(
             f"The backup {wanted.stamp} in {store.name} was never verified with both files.",
-            "Take another one.",
+            "Use another backup.",
             code=Refusal.BAD_BACKUP,
         )
     return raw, manifest
@@ -225,21 +232,21 @@ def _pieces(store: Store, wanted: Wanted, manifest: Manifest) -> list[_Piece]:
         there, sealed = store.stat(name), known.get(file.name + AGE)
         if there is None:
             raise NotAllowed(
-                f"{store.name} has no {name} any more.",
-                "Take another place, or another backup.",
+                f"{name} is no longer in {store.name}.",
+                "Use another location or another backup.",
                 code=Refusal.FILE_CHANGED,
             )
         if sealed is not None and sealed.size != there.size:
             raise WrongDigest(
-                f"{name} of {store.name} has {there.size} bytes, and its manifest says {sealed.size}.",
-                "It is not what was put there: take another place, or another backup.",
+                f"{name} in {store.name} has {there.size} bytes, but its manifest says {sealed.size}.",
+                "It has changed since it was uploaded. Use another location or another backup.",
             )
         pieces.append(_Piece(file, name, there.size, sealed.sha256 if sealed else None))
     return pieces
 
 
 def _missing(folder: Path, piece: _Piece) -> int:
-    """Bytes that still have to be written for a file."""
+    """Return the number of bytes that still have to be written for a file."""
     if (folder / piece.file.name).exists():
         return 0
     sealed = piece.object.endswith(AGE)
@@ -252,8 +259,8 @@ def _missing(folder: Path, piece: _Piece) -> int:
 
 
 def _noted(folder: Path) -> Manifest | None:
-    """The saved manifest of the store. Raises LocalFault."""
-    with suppress(BadManifest):  # it is downloaded again
+    """Return the store's manifest as saved by an earlier download, or None. Raises LocalFault."""
+    with suppress(BadManifest):  # an invalid one will be downloaded again
         return manifests.read(folder / NAME)
     return None
 

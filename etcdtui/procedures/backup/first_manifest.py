@@ -1,4 +1,4 @@
-"""First manifest of a backup whose files somebody else copied to this machine."""
+"""Write the first manifest for a backup that was copied to this machine by other means."""
 
 from __future__ import annotations
 
@@ -17,8 +17,10 @@ from etcdtui.procedures.backup.arrived import named_checks
 
 
 def write_first(view: ClusterView, copy: BackupCopy, proof: Proof, resources: ResourcesProof) -> Check:
-    """Write it after a successful verification; from then on the backup counts as verified, or as one of
-    another cluster. Returns the check of its identity, or that it was written. Raises NotAllowed, LocalFault.
+    """Write the manifest after a successful verification.
+
+    From then on, the backup counts as verified, or as belonging to another cluster. Return the identity check
+    if it failed, and otherwise a check that reports the new manifest. Raises NotAllowed, LocalFault.
     """
     folder, found = Path(copy.set.directory), copy.set
     whose = identify(proof.facts, identity_of(view)).check
@@ -41,4 +43,4 @@ def write_first(view: ClusterView, copy: BackupCopy, proof: Proof, resources: Re
         manifests.replace_with(path, manifest)
     if whose.outcome is Outcome.FAILED:
         return whose
-    return Check("manifest", Outcome.OK, "It was written: the backup counts as verified.")
+    return Check("manifest", Outcome.OK, "A manifest was written, so the backup now counts as verified.")

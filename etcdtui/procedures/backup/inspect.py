@@ -1,5 +1,7 @@
-"""Local backups: contents, verification, comparison, search. Every function blocks, reports
-its progress, and can be cancelled."""
+"""Summarise, verify, compare and search the backups on this machine.
+
+These functions block, report their progress, and can be cancelled.
+"""
 
 from __future__ import annotations
 
@@ -33,11 +35,12 @@ from etcdtui.refusals import Refusal
 if TYPE_CHECKING:
     from etcdtui.procedures.backup.rehearsal import Rehearsed
 
-PASSES = 2  # over the keys of a snapshot: first to find the live ones, then to read them
+# A snapshot's keys are scanned twice: first to find the live ones, then to read them.
+PASSES = 2
 
 
 class ReadProgress:
-    """Progress and cancellation of a read, shared between the working and the waiting thread."""
+    """The progress and cancellation state of a read, shared between the worker and the waiting thread."""
 
     def __init__(self) -> None:
         self.what = ""
@@ -55,7 +58,7 @@ class ReadProgress:
 
 
 class LiveKeys(Protocol):
-    """The keys of a running cluster at one revision, as ``Contents`` gives them."""
+    """The keys of a running cluster at one revision, in the same form as the keys of a snapshot."""
 
     def live(self) -> Iterator[Entry]: ...
     def find_last_revision(self) -> int: ...
@@ -66,7 +69,7 @@ OpenLive = Callable[[Callable[[str, int, int], None], Callable[[], bool]], Abstr
 
 @dataclass(frozen=True, slots=True)
 class Reverification:
-    """Result of verifying local files again. ``against`` holds the comparisons with their manifest."""
+    """The result of verifying local files again. ``manifest_checks`` compares them with their manifest."""
 
     snapshot: Proof
     resources: ResourcesProof | None
@@ -84,7 +87,7 @@ class Reverification:
 
 @dataclass(frozen=True, slots=True)
 class SearchResult:
-    """Versions of an object in one backup; ``trouble`` is the reason if it could not be searched."""
+    """The versions of an object in one backup. ``error`` is set if the backup could not be searched."""
 
     backup: Backup
     entries: tuple[Entry, ...] = ()
@@ -92,24 +95,24 @@ class SearchResult:
 
 
 def copy_here(backup: Backup) -> BackupCopy | None:
-    """The local copy with a readable snapshot, if there is one."""
+    """Return the local copy with a readable snapshot, if there is one. A verified copy is preferred."""
     there = [c for c in backup.copies if c.place == HERE and c.set.snapshot is not None and not c.encrypted]
     return next((c for c in there if c.proven), there[0] if there else None)
 
 
 def list_own_here(view: ClusterView) -> list[Backup]:
-    """Complete backups on this machine that are not of another cluster, newest first."""
+    """List the complete backups on this machine, newest first, except those of another cluster."""
     return [
         one for one in view.known_backups if one.complete and copy_here(one) and not foreign_to(view, one)
     ]
 
 
 def snapshot_here(backup: Backup) -> Path:
-    """Path of the local snapshot. Raises NotAllowed if there is none."""
+    """Return the path of the local snapshot. Raises NotAllowed if there is none."""
     copy = copy_here(backup)
     if copy is None or copy.set.snapshot is None:
         raise NotAllowed(
-            f"The backup {backup.stamp} is not on this machine, so nothing can be looked up in it.",
+            f"The backup {backup.stamp} is not on this machine, so its contents cannot be read.",
             "Copy it to this machine first.",
             code=Refusal.NO_BACKUP,
         )
@@ -117,22 +120,22 @@ def snapshot_here(backup: Backup) -> Path:
 
 
 def contents(backup: Backup, look: ReadProgress) -> Summary:
-    """Summary of the live keys. Raises NotAllowed, Damaged, Unreadable, Cancelled."""
+    """Summarise the live keys of a backup. Raises NotAllowed, Damaged, Unreadable, Cancelled."""
     with _opened(backup, look, PASSES + 1) as opened:
         return opened.summary()
 
 
 def summary_of(path: Path, progress: Callable[[int, int], None]) -> Summary:
-    """Summary of the live keys in a verified snapshot. ``progress`` receives pages read and their total.
+    """Summarise the live keys of a verified snapshot.
 
-    Raises Damaged, Unreadable.
+    ``progress`` receives the number of pages read and the total. Raises Damaged, Unreadable.
     """
     with _watched(path, PASSES + 1, progress, lambda: False) as opened:
         return opened.summary()
 
 
 def openshift_of(snapshot: Path) -> ClusterVersion:
-    """The OpenShift cluster of a snapshot, without verifying it. Raises Damaged, Unreadable."""
+    """Read the OpenShift ClusterVersion from a snapshot without verifying it. Raises Damaged, Unreadable."""
     with Contents(snapshot) as opened:
         stored = opened.newest(cluster_version.KEY)
     return cluster_version.parse_value(fields_of(stored)[1][5])
@@ -176,13 +179,16 @@ def rehearse_here(backup: Backup, look: ReadProgress) -> Rehearsed:
 
 
 def compare(before: Backup, after: Backup, look: ReadProgress) -> Differences:
-    """Differences between two local backups. Raises NotAllowed, Damaged, Unreadable, Cancelled."""
+    """Return the differences between two local backups. Raises NotAllowed, Damaged, Unreadable, Cancelled."""
     with _opened(before, look, PASSES) as old, _opened(after, look, PASSES) as new:
         return differences(compare_entries(old.live(), new.live()))
 
 
 def compare_with_live(before: Backup, open_live: OpenLive, look: ReadProgress) -> Differences:
-    """Differences between a local backup and the running cluster. Raises as ``compare`` and ``open_live``."""
+    """Return the differences between a local backup and the running cluster.
+
+    Raises the same errors as ``compare_backups`` and ``open_live``.
+    """
     with _opened(before, look, PASSES) as old, open_live(look.at, look.stopped) as now:
         found = differences(compare_entries(old.live(), now.live(), exact=False))
         return replace(found, revision=now.find_last_revision())
@@ -223,10 +229,10 @@ def _watched(
 
 
 def _against(told: Manifest, proof: Proof, resources: ResourcesProof | None) -> tuple[Check, ...]:
-    """Checks that the files are those of the manifest, with the recorded contents."""
+    """Check that the files are the ones in the manifest and have the recorded contents."""
     if told.resources is None:
         return (snapshot_against(told, proof),)
     if resources is None:
-        said = f"{told.resources.name}, which the manifest names, is not here."
+        said = f"{told.resources.name} is listed in the manifest, but is missing."
         return snapshot_against(told, proof), Check("manifest", Outcome.FAILED, said)
     return snapshot_against(told, proof), resources_against(told, resources)

@@ -1,4 +1,4 @@
-"""Manifests of backups: created after verification, and stored beside every copy."""
+"""Backup manifests, which are created after verification and stored next to every copy."""
 
 from __future__ import annotations
 
@@ -31,8 +31,8 @@ from etcdtui.remote.runner import Runner
 from etcdtui.shell import script
 from etcdtui.stores.base import Store
 
-PLACING = 30.0  # seconds for writing a small file on a host
-NOT_RESTORED: Final = "a rehearsal could not restore it. Rehearse it again, or take another backup."
+PLACING = 30.0  # seconds
+NOT_RESTORED: Final = "a rehearsal could not restore it. Rehearse it again, or use another backup."
 
 _PLACE = script("backup/place")
 
@@ -50,24 +50,28 @@ def manifest_of(
     present: ClusterVersion,
     just_taken: bool = True,
 ) -> Manifest:
-    """The manifest of a verified backup. Times are epoch seconds. Raises NotAllowed.
+    """Build the manifest of a verified backup. Times are epoch seconds. Raises NotAllowed.
 
-    The present versions apply only to a backup ``just_taken``. The OpenShift cluster stored in the snapshot
-    takes precedence over ``present``, the observed one.
+    The cluster's current versions are recorded only if the backup was ``just_taken``. The OpenShift cluster
+    stored in the snapshot takes precedence over ``current_version``, which is the observed one.
     """
     facts = proof.facts
     if facts is None:
         raise NotAllowed(
-            f"{proof.name} does not say what it holds, so it gets no manifest.", code=Refusal.BAD_BACKUP
+            f"No manifest can be written for {proof.name}: its contents are unknown.", code=Refusal.BAD_BACKUP
         )
     api = view.api.current(view.now, FRESH_API)
     listed = view.members.value
     host = next((h for h in view.hosts if h.name == made.host), None)
-    names = {made.host, *((host.node, host.facts.value.hostname if host.facts.value else "") if host else ())}
+    names = {made.host}
+    if host:
+        names.add(host.node)
+        names.add(host.facts.value.hostname if host.facts.value else "")
     member = next((m for m in listed.members if m.name in names), None) if listed else None
     endpoint = view.endpoint_of(member) if member else None
     status = endpoint.status.value if endpoint else None
-    # No snapshot holds etcd's cluster ID. Today's would let retention remove one from before a restore.
+    # A snapshot does not contain etcd's cluster ID. Recording the current ID for a backup from before a
+    # restore would let the retention rules remove that backup.
     known = tuple(m for m in listed.members if m.listed) if listed else ()
     origin = identify(facts, RunningCluster(members=known, openshift=present)).origin
     current = origin is Origin.THIS or (just_taken and origin is not Origin.BEFORE_RESTORE)
@@ -98,22 +102,24 @@ def manifest_of(
 
 
 def with_copy(manifest: Manifest, copy: Copy) -> Manifest:
-    """Add a copy, replacing an earlier one in the same location."""
+    """Return the manifest with ``copy`` added. It replaces an earlier copy in the same location."""
     others = tuple(other for other in manifest.copies if other.place != copy.place)
     return replace(manifest, copies=(*others, copy))
 
 
 def content(manifest: Manifest) -> bytes:
-    """The manifest as bytes, the same for all locations."""
+    """Encode the manifest. The bytes are the same for every location."""
     return (json.dumps(to_json(manifest), indent=2, ensure_ascii=False) + "\n").encode()
 
 
 def correct(snapshot: Path, proof: Proof) -> str:
-    """Correct the OpenShift cluster in the manifest beside a verified snapshot.
+    """Correct the OpenShift cluster in the manifest next to a verified snapshot.
 
-    Returns a sentence if it named another cluster, even if it cannot be corrected.
+    Return a message if the manifest named another cluster, even if it could not be corrected.
     """
-    path, facts, wrong = beside(snapshot), proof.facts, ""
+    path = beside(snapshot)
+    facts = proof.facts
+    wrong = ""
     if facts is None or not facts.openshift.cluster_id:
         return ""
     try:
@@ -124,28 +130,32 @@ def correct(snapshot: Path, proof: Proof) -> str:
             if right == manifest or manifest.snapshot.sha256 != proof.sha256:
                 return ""
             if manifest.openshift_id not in ("", right.openshift_id):
-                wrong = f"The manifest named the cluster {manifest.openshift_id}, which it is not of"
+                wrong = f"The manifest named the wrong cluster ({manifest.openshift_id})"
             replace_with(path, right)
     except EtcdTuiError as fault:
-        return f"{wrong}, and that stays so: {fault.message}" if wrong else ""
-    return f"{wrong}: that is corrected." if wrong else ""
+        return f"{wrong} and could not be corrected: {fault.message}" if wrong else ""
+    return f"{wrong} and has been corrected." if wrong else ""
 
 
 def refute(path: Path) -> str:
-    """Rename a wrong manifest, so that the copy no longer counts as verified. Returns a sentence about it,
-    empty if there is no manifest. Raises LocalFault."""
+    """Rename a manifest that turned out to be wrong, so that the copy no longer counts as verified.
+
+    Return a message that says so, or "" if there is no manifest. Raises LocalFault.
+    """
     aside = path.with_name(f"{path.name}.refuted")
-    with alone_with(path), faults(f"{path} cannot be put aside"):
+    with alone_with(path), faults(f"{path} cannot be renamed"):
         try:
             os.replace(path, aside)
         except FileNotFoundError:
             return ""
-    return f"This copy is not verified any more; its manifest was renamed to {aside.name}."
+    return f"This copy no longer counts as verified. Its manifest was renamed to {aside.name}."
 
 
 def alone_with(path: Path) -> AbstractContextManager[None]:
-    """Lock the manifest at ``path`` against other processes of etcdtui while it is read and
-    rewritten. Raises NotAllowed, LocalFault."""
+    """Lock the manifest at ``path`` against other etcdtui processes while it is read and rewritten.
+
+    Raises NotAllowed, LocalFault.
+    """
     return alone_at(path.with_name(path.name.removesuffix(SUFFIX) + ".db"))
 
 
@@ -160,15 +170,18 @@ def replace_with(path: Path, manifest: Manifest) -> None:
 
 
 def note_copy(path: Path, copied: Manifest, copy: Copy) -> None:
-    """Add ``copy`` to the local manifest at ``path``, which may have changed during the long copy of
-    ``copied``. Raises NotAllowed."""
+    """Add ``copy`` to the local manifest at ``path``.
+
+    Copying takes a long time, so the manifest may have changed since it was read as ``copied_manifest``.
+    Raises NotAllowed if the backup was removed, replaced or found to be bad in the meantime.
+    """
     with alone_with(path):
         now = kept(path.parent)[1] if path.exists() else None
         if now is None or not now.good or now.snapshot != copied.snapshot:
             verify = pick("v in its details", name_command("verify", str(path.parent)))
             raise NotAllowed(
-                f"While it was copied to {copy.place}, the backup in {path.parent} was found to be bad, or "
-                f"was removed: the copy in {copy.place} gets no manifest, and does not count.",
+                f"The backup in {path.parent} failed verification or was removed while it was being copied. "
+                f"The copy in {copy.place} gets no manifest and does not count as a backup.",
                 f"Verify it again ({verify}), or take another backup.",
                 code=Refusal.FILE_CHANGED,
             )
@@ -176,21 +189,21 @@ def note_copy(path: Path, copied: Manifest, copy: Copy) -> None:
 
 
 def kept(folder: Path) -> tuple[Path, Manifest]:
-    """The manifest in ``folder`` and its path. Raises as ``kept_as_written``."""
+    """Return the path and the manifest in ``directory``. See ``load_manifest_with_bytes`` for errors."""
     path, manifest, _ = kept_as_written(folder)
     return path, manifest
 
 
 def kept_as_written(folder: Path) -> tuple[Path, Manifest, bytes]:
-    """The manifest in ``folder``, its path, and its bytes.
+    """Return the path, the parsed manifest and the raw bytes of the manifest in ``directory``.
 
-    Raises NotAllowed if there is none, BadManifest, and LocalFault.
+    Raises NotAllowed unless there is exactly one. Also raises BadManifest and LocalFault.
     """
     with faults(f"{folder} cannot be read"):
         files = sorted(folder.glob(f"*{SUFFIX}"))
     if len(files) != 1:
         raise NotAllowed(
-            f"{folder} has {'more than one' if files else 'no'} manifest: its backup is not verified.",
+            f"{folder} has {'more than one' if files else 'no'} manifest, so its backup is not verified.",
             f"Resume the run that copied it ({WriteKey.RESUME}), or copy it from the cluster again.",
             code=Refusal.BAD_BACKUP,
         )
@@ -200,19 +213,19 @@ def kept_as_written(folder: Path) -> tuple[Path, Manifest, bytes]:
 
 
 def read(path: Path) -> Manifest | None:
-    """The manifest at ``path``; None if there is no such file. Raises BadManifest, LocalFault."""
+    """Return the manifest at ``path``, or None if there is no such file. Raises BadManifest, LocalFault."""
     with faults(f"{path} cannot be read"), suppress(FileNotFoundError), path.open("rb") as file:
         return parsed(file.read(LARGEST + 1), str(path))
     return None
 
 
 def beside(snapshot: Path) -> Path:
-    """Where the manifest of a snapshot is."""
+    """Return the path of the manifest that belongs to a snapshot."""
     return snapshot.with_name(snapshot.name.removesuffix(".db") + SUFFIX)
 
 
 def parsed(raw: bytes, where: str) -> Manifest:
-    """Parse a manifest. Raises BadManifest, which names ``where``."""
+    """Parse a manifest. Raises BadManifest with a message that names ``source``."""
     reading = parse_manifest(raw, where)
     if reading.manifest is None:
         raise BadManifest(reading.trouble)
@@ -220,16 +233,18 @@ def parsed(raw: bytes, where: str) -> Manifest:
 
 
 def raw_in(store: Store, name: str) -> bytes:
-    """Content of the manifest ``name`` in a store. Raises NotAllowed if it is too large for one, and the
-    store's errors."""
+    """Return the raw bytes of the manifest ``name`` in a store.
+
+    Raises NotAllowed if the object is too large to be a manifest. The store's errors are passed on.
+    """
     raw = bytearray()
     with store.read_back(name) as blocks:
         for block in blocks:
             raw += block
             if len(raw) > LARGEST:
                 raise NotAllowed(
-                    f"{name} of {store.name} is far too large for a manifest.",
-                    "Look at it there.",
+                    f"{name} in {store.name} is far too large to be a manifest.",
+                    "Check that object in the store.",
                     code=Refusal.OVER_LIMIT,
                 )
     return bytes(raw)
@@ -246,10 +261,10 @@ def place_on_host(runner: Runner, sudo: Sequence[str], path: str, raw: bytes, sh
     there = host_digest(runner, sudo, path)
     if there != sha256:
         raise CommandFailed(
-            f"{path} on {runner.host} is not what was written: its SHA-256 is {there[:16]}… there."
+            f"{path} on {runner.host} does not match what was written: its SHA-256 is {there[:16]}…."
         )
 
 
 def moment(epoch: float) -> datetime:
-    """A time as stored in manifests, with its zone."""
+    """Convert epoch seconds to the timezone-aware time that manifests store."""
     return datetime.fromtimestamp(epoch, UTC)

@@ -1,5 +1,8 @@
-"""Plan of a backup: taken on the best host, copied to this machine, verified completely, copied to a second
-node and to the stores; then old ones are pruned."""
+"""The plan for a backup.
+
+The backup is taken on the best host, copied to this machine, fully verified, and copied to a second node and
+to the stores. Old backups are then pruned.
+"""
 
 from __future__ import annotations
 
@@ -46,15 +49,19 @@ from etcdtui.text import clean, listed, size
 
 KIND = "backup"
 TAKE = "Take the backup"
-AGAIN = 10.0  # seconds for querying every source again
+AGAIN = 10.0  # seconds to wait for all sources to be polled again
 
 LayoutOf = Callable[[str], Layout]
 
 
 @dataclass(frozen=True, slots=True)
 class BackupRequest:
-    """Take a backup on ``host`` (default: the best one), into ``stores`` (default: all). ``second_node``:
-    copy it to a second control plane node, too (default: if there is no store)."""
+    """A request to take a backup on ``host`` (default: the best one) and upload it to ``stores`` (default:
+    all).
+
+    ``second_node`` also copies it to a second control plane node. By default, that happens if there is no
+    store.
+    """
 
     host: str | None = None
     stores: Sequence[str] | None = None
@@ -62,7 +69,10 @@ class BackupRequest:
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
-        """Raises NotAllowed, also during another backup: parallel ones would hinder each other."""
+        """Plan the backup.
+
+        Raises NotAllowed, also while another backup is running, because they would slow each other down.
+        """
         refuse_second_run(context.runs(), KIND, context.now)
         locations = context.cluster.backup_locations
         without_stores = self.stores is None and not locations.stores
@@ -90,10 +100,10 @@ def plan(
     stores: Sequence[str] | None = None,
     second_node: bool = False,
 ) -> Procedure:
-    """Back up the cluster of ``view``, on ``host`` (default: the best one), into ``stores`` (default: all),
-    and to a ``second_node`` if one can take it.
+    """Plan a backup of the cluster in ``view``. Raises NotAllowed.
 
-    Raises NotAllowed.
+    It is taken on ``host`` (default: the best one) and uploaded to ``stores`` (default: all). With
+    ``second_node``, another node gets a copy if one is suitable.
     """
     choice.refuse_backup(view)
     chosen = [store.name for store in locations.stores] if stores is None else list(dict.fromkeys(stores))
@@ -129,32 +139,38 @@ def plan(
 def _with_second(
     decided: BackupDecision, view: ClusterView, layout_of: LayoutOf
 ) -> tuple[BackupDecision, str]:
-    """The decision with a second node, or why there is none; and a sentence about it."""
+    """Add a second node to the decision, or the reason why there is none. Also return a message about it."""
     found = choose_second(view, layout_of, decided.need, decided.host)
     if isinstance(found, str):
         return replace(decided, no_second=found), f"No second node gets a copy: {found}."
     host = found.host
-    sentence = f"{host.name} gets a copy: {size(found.disk.free)} are free on {found.disk.path}."
+    sentence = f"{host.name} gets a copy: it has {size(found.disk.free)} free on {found.disk.path}."
     return replace(decided, second=host.name, second_pod=node_for(host)), sentence
 
 
 def _summary(view: ClusterView, best: choice.Candidate, decided: BackupDecision) -> Labelled:
     role = f" ({best.health.role})" if best.health.role else ""
     amount = f", about {size(decided.expected)}" if decided.expected else ""
-    others = [*([decided.second] if decided.second else []), *(f"“{name}”" for name in decided.stores)]
+    others = [decided.second] if decided.second else []
+    others += [f"“{name}”" for name in decided.stores]
     alone = decided.no_second or "no store is configured"
     to = listed(["this machine", *others]) if others else f"this machine only: {alone}"
-    return (
+    rows = [
         ("From", f"{decided.host}{role}{amount}"),
         ("To", to),
         ("Rollout", choice.rollout_word(view)),
-        *((("Failed", listed(ill)),) if (ill := choice.unhealthy(view)) else ()),
-        *(("Store fails", problem) for problem in find_store_problems(view, decided.stores)),
-    )
+    ]
+    if unhealthy_members := choice.unhealthy(view):
+        rows.append(("Failed", listed(unhealthy_members)))
+    rows.extend(("Store error", problem) for problem in find_store_problems(view, decided.stores))
+    return tuple(rows)
 
 
 def find_store_problems(view: ClusterView, names: Sequence[str]) -> list[str]:
-    """Why these stores cannot be listed. Their upload will fail, but the backup is still worth taking."""
+    """Return the errors of those stores that cannot be listed.
+
+    The upload to them will fail, but the backup is still worth taking.
+    """
     stores = (seen for seen in view.places if seen.place.kind is LocationKind.STORE)
     return [clean(str(s.sets.problem), 400) for s in stores if s.place.name in names and s.sets.problem]
 
@@ -164,11 +180,11 @@ def _choose(
 ) -> tuple[choice.Candidate, list[str]]:
     hosts = [h for h in view.hosts if wanted is None or h.name == wanted]
     if not hosts:
-        known = f"known are {listed([h.name for h in view.hosts])}" if view.hosts else "no host is known"
-        asked = f"{wanted} is no host of {view.name}" if wanted else f"No host of {view.name} can be used"
+        known = f"the hosts are {listed([h.name for h in view.hosts])}" if view.hosts else "no host is known"
+        asked = f"{wanted} is not a host of {view.name}" if wanted else f"No host of {view.name} can be used"
         raise NotAllowed(
             f"{asked}: {known}.",
-            "Name the control plane hosts in clusters.toml, or one with --ssh.",
+            "List the control plane hosts in clusters.toml, or specify one with --ssh.",
             code=Refusal.BAD_REQUEST,
         )
     good: list[choice.Candidate] = []
@@ -183,29 +199,28 @@ def _choose(
         looked = listed([h.name for h in hosts])
         why = "; ".join(dict.fromkeys(one.why for one in bad))
         hint = _hint(min(one.lack for one in bad), layout_of(hosts[0].name))
-        raise NotAllowed(
-            f"No backup can be taken now. Looked at {looked}: {why}.", hint, code=Refusal.NO_HOST
-        )
+        raise NotAllowed(f"No backup can be taken now. Checked {looked}: {why}.", hint, code=Refusal.NO_HOST)
     best = min(good, key=lambda c: c.rank)
-    folder = layout_of(best.host.name).at(layout_of(best.host.name).backups)
+    best_layout = layout_of(best.host.name)
+    folder = best_layout.at(best_layout.backups)
     reasons = choice.why_chosen(best, [c for c in good if c is not best], need, folder)
-    reasons.extend(f"Not possible: {one.why}." for one in bad)
+    reasons.extend(f"Ruled out: {one.why}." for one in bad)
     return best, reasons
 
 
 def _hint(lack: choice.Lack, layout: Layout) -> str:
     match lack:
         case choice.Lack.ROOM:
-            return "Remove old backups that are stored elsewhere too, or set another folder (layout.backups)."
+            return "Remove old backups that are also stored elsewhere, or change layout.backups."
         case choice.Lack.ROOT:
-            return "Allow the login user sudo without a password there, as OpenShift does for core."
+            return "Give the login user passwordless sudo there, as OpenShift does for core."
         case choice.Lack.SSH:
-            return "Repair SSH to one of the hosts first; its answer stands above."
+            return "Fix SSH access to one of the hosts first. The error is shown above."
         case choice.Lack.SCRIPT:
             script = layout.backup_script
-            return f"The etcd operator puts {script} there; on other platforms set layout.backup_script."
+            return f"The etcd operator installs {script}. On other platforms, set layout.backup_script."
         case choice.Lack.OTHER:
-            return "Repair one of these first, then try again."
+            return "Fix one of these problems first, then try again."
 
 
 def build(
@@ -230,7 +245,7 @@ def _on_the_host(cluster: str, decided: BackupDecision) -> tuple[Step, ...]:
         Step(
             key="check",
             title="Check cluster and host",
-            why="Member, free disk, clock and rollouts are read again.",
+            why="The member's health, free disk space, clock and rollouts are checked again.",
             host=host,
             prechecks=ready,
             skippable=False,
@@ -261,11 +276,11 @@ def _on_the_host(cluster: str, decided: BackupDecision) -> tuple[Step, ...]:
 
 
 def look_at_files(decided: BackupDecision) -> Step:
-    """Check of both files on their host."""
+    """Make the step that checks both files on their host."""
     return Step(
         key="verify",
         title=f"Check both files on {decided.host}",
-        why="The snapshot must match its checksum, the resources must unpack.",
+        why="The snapshot must match its checksum, and the resources archive must unpack.",
         host=decided.host,
         verify=Goal(checks.verified(decided), 5.0),
         skippable=False,
@@ -273,15 +288,17 @@ def look_at_files(decided: BackupDecision) -> Step:
 
 
 def off_the_cluster(decided: BackupDecision) -> tuple[Step, ...]:
-    """Steps from a backup on a host to verified copies: copy to this
-    machine, verify, upload, write manifests."""
+    """Make the steps that turn a backup on a host into verified copies.
+
+    They copy it to this machine, verify it, upload it, and write the manifests.
+    """
     host, homes = decided.host, download.folders_of(decided)
-    stays = f"What was copied is kept; {WriteKey.RESUME} continues from there."
+    stays = f"Copied data is kept, and {WriteKey.RESUME} continues from there."
     stores = (
         Step(
             key=f"store {name}",
             title=f"Upload to “{name}”",
-            why=f"This machine may be lost too. What “{name}” then has is compared with the files here.",
+            why=f"This machine could be lost too. The copy in “{name}” is compared with the local files.",
             action=LocalWork(put_into(name, homes)),
             cancel=stays,
             changes=(stored(name),),
@@ -292,7 +309,7 @@ def off_the_cluster(decided: BackupDecision) -> tuple[Step, ...]:
         Step(
             key="bring",
             title="Copy to this machine",
-            why=f"A backup on {host} alone is lost with it. SHA-256 is compared on both sides.",
+            why=f"A backup kept only on {host} is lost if that host is. SHA-256 is compared on both sides.",
             action=LocalWork(download.download_files(decided)),
             cancel=stays,
             skippable=False,
@@ -312,7 +329,7 @@ def off_the_cluster(decided: BackupDecision) -> tuple[Step, ...]:
         Step(
             key="manifest",
             title="Write the manifest to every copy",
-            why="A restore reads from it what was verified, and where the copies are.",
+            why="The manifest tells a restore what was verified and where the copies are.",
             action=LocalWork(verified_copies.put_manifest(homes, decided)),
             cancel=stays,
             changes=(verified_copies.WRITTEN,),
@@ -325,22 +342,22 @@ def _afterwards(cluster: str, decided: BackupDecision) -> tuple[Step, ...]:
     prune = Step(
         key="thin",
         title="Remove old backups",
-        why="The configured rules decide. The last verified backup always stays.",
+        why="The configured retention rules apply. The last verified backup is always kept.",
         action=LocalWork(pruning.work),
-        gate=Gate(GateKind.CONFIRM, prompt="What the rules remove is listed first.", optional=True),
+        gate=Gate(GateKind.CONFIRM, prompt="The backups to be removed are listed first.", optional=True),
         ask=pruning.ask,
-        cancel="What is removed stays removed.",
+        cancel="Backups that were already removed cannot be recovered.",
         changes=(REMOVED,),
     )
     verdict = Step(
         key="verdict",
         title="Check if a node can reboot",
-        why=f"A backup alone does not mean that {cluster} tolerates a failure.",
+        why=f"Having a backup does not mean that {cluster} can tolerate a failure.",
         action=LocalWork(_verdict(decided)),
         skippable=False,
         changes=(),
     )
-    return (*((prune,) if decided.thin else ()), verdict)
+    return (prune, verdict) if decided.thin else (verdict,)
 
 
 @deferred_work

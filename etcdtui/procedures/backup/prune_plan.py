@@ -1,4 +1,4 @@
-"""Plan for removing old backups by a cluster's retention rules, after a confirmation."""
+"""The plan that removes old backups according to a cluster's retention rules, after a confirmation."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class PruneDecision:
 
 @dataclass(frozen=True, slots=True)
 class PruneRequest:
-    """Remove backups beyond the retention rules."""
+    """A request to remove the backups that the retention rules do not keep."""
 
     kind: ClassVar[str] = KIND
 
@@ -36,12 +36,14 @@ class PruneRequest:
 
 
 def plan(view: ClusterView, locations: BackupLocations, *, procedure_id: str) -> Procedure:
-    """Remove old backups from all locations with a rule. Raises NotAllowed if there is no rule, or if the
-    age of backups is uncertain."""
+    """Plan to remove old backups from every location that has a rule.
+
+    Raises NotAllowed if there is no rule, or if the age of the backups is uncertain.
+    """
     if all(rule.empty for rule in locations.rules):
         raise NotAllowed(
-            f"{view.name} has no rule for which backups to keep, so none is removed.",
-            "Set keep in clusters.toml, or give --keep.",
+            f"{view.name} has no retention rule, so no backups are removed.",
+            "Set keep in clusters.toml, or pass --keep.",
             code=Refusal.NOTHING_TO_DO,
         )
     sure_of_the_time(view, locations)
@@ -53,11 +55,11 @@ def build(procedure_id: str, cluster: str, decided: PruneDecision) -> Procedure:
     thin = Step(
         key="thin",
         title="Remove old backups",
-        why="The last verified backup always stays, as does every backup of another cluster.",
+        why="The last verified backup is always kept, as is every backup of another cluster.",
         action=LocalWork(thinning.work),
-        gate=Gate(GateKind.CONFIRM, prompt="What the rules remove is listed first."),
+        gate=Gate(GateKind.CONFIRM, prompt="The backups to be removed are listed first."),
         ask=thinning.ask,
-        cancel="What is removed stays removed.",
+        cancel="Backups that were already removed cannot be recovered.",
         skippable=False,
         changes=(REMOVED,),
     )
@@ -70,7 +72,7 @@ def build(procedure_id: str, cluster: str, decided: PruneDecision) -> Procedure:
 
 
 def _summary(rules: Retention) -> Labelled:
-    """The rule of each location, in words."""
+    """Return one summary line for each location that has a rule."""
     stores = {f"“{name}”": rule for name, rule in rules.stores.items()}
     kept = {"This machine": rules.here, "Hosts": rules.hosts, **stores}
     return tuple((place, f"keep {_kept(rule)}") for place, rule in kept.items() if not rule.empty)
@@ -79,7 +81,7 @@ def _summary(rules: Retention) -> Labelled:
 def _kept(rule: Rule) -> str:
     parts = (
         f"the newest {rule.count}" if rule.count else "",
-        f"all of {rule.days:g} days" if rule.days else "",
+        f"the last {rule.days:g} days" if rule.days else "",
         *(f"{number} {name}" for name in ("daily", "weekly", "monthly") if (number := getattr(rule, name))),
     )
     return listed([part for part in parts if part])

@@ -1,4 +1,4 @@
-"""Pruning of old backups on hosts, on this machine and in stores, listed before their removal."""
+"""Prune old backups on hosts, on this machine and in stores. They are listed before they are removed."""
 
 from __future__ import annotations
 
@@ -34,11 +34,12 @@ from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.text import age, clean, counted, listed, size
 
 REMOVING = 60.0  # seconds for removing files on a host
-LOOK = 30.0  # seconds to wait for new lists of all locations
+LOOK = 30.0  # seconds to wait for fresh listings of all locations
 NOTES = (ARRIVAL, FETCHED, ".*.age", f"*{SUFFIX}.refuted", f"*.json.*{PART}")
-"""Auxiliary files beside a backup: download facts, encrypted files of an interrupted transfer, invalidated
-manifests, and incomplete versions of any of these."""
-THERE = 3  # exit code: the files exist again
+"""Auxiliary files next to a backup: download records, encrypted files from an interrupted transfer,
+invalidated manifests, and partial versions of any of these.
+"""
+THERE = 3  # the script found that the backup's files exist again
 REMOVED: Final = Change("old backups are removed", "cannot be undone")
 _ORPHAN = script("backup/orphan")
 _OURS = re.compile(
@@ -60,7 +61,7 @@ class Pruned:
 
 
 def rules_of(locations: BackupLocations) -> Callable[[Location], Rule]:
-    """The configured retention rule of each location."""
+    """Return a function that gives the configured retention rule of a location."""
     stores = {store.name: store.rule for store in locations.stores}
 
     def rule(place: Location) -> Rule:
@@ -75,7 +76,7 @@ def rules_of(locations: BackupLocations) -> Callable[[Location], Rule]:
 
 
 def rulings(view: ClusterView, locations: BackupLocations, now: float) -> Mapping[Location, Doomed]:
-    """What to keep and to remove in each location that has a rule and can be listed."""
+    """Decide what to keep and what to remove in each location that has a rule and can be listed."""
     rule_of, cluster, unlisted = rules_of(locations), identity_of(view), silent(view)
     placed: dict[Location, list[Kept]] = {}
     for backup in view.known_backups:
@@ -90,8 +91,10 @@ def rulings(view: ClusterView, locations: BackupLocations, now: float) -> Mappin
 
 
 def _of_others(view: ClusterView, locations: BackupLocations, copy: BackupCopy) -> bool:
-    """Whether it is outside our backup folder, here or on a host. Such backups are left to their owners, and
-    do not count for a rule."""
+    """Return whether the copy is outside etcdtui's backup directory, on this machine or on a host.
+
+    Such backups are left to their owners and do not count towards a rule.
+    """
     if copy.place.kind is LocationKind.HERE:
         return locations.is_former(copy.set.directory)
     facts = next(
@@ -102,8 +105,10 @@ def _of_others(view: ClusterView, locations: BackupLocations, copy: BackupCopy) 
 
 
 def sure_of_the_time(view: ClusterView, locations: BackupLocations) -> None:
-    """Raises NotAllowed if a rule counts days and a host's clock differs from ours: with a wrong
-    clock every backup may look too old."""
+    """Raise NotAllowed if a rule counts days and a host's clock differs from the local one.
+
+    With a wrong clock, every backup could look too old.
+    """
     if not any(rule.days for rule in locations.rules):
         return
     for host in view.hosts:
@@ -111,18 +116,21 @@ def sure_of_the_time(view: ClusterView, locations: BackupLocations) -> None:
         if offset is not None and abs(offset) > CLOCK:
             way = "ahead of" if offset > 0 else "behind"
             raise NotAllowed(
-                f"The clock of {host.name} is {age(abs(offset))} {way} this machine's: the age of backups is "
-                "unknown, and none is removed.",
+                f"The clock of {host.name} is {age(abs(offset))} {way} this machine's. The age of backups is "
+                "uncertain, so none are removed.",
                 "Compare chrony on the hosts with this machine's clock, then try again.",
                 code=Refusal.CLOCK_OFF,
             )
 
 
 def _origin(copy: BackupCopy, cluster: RunningCluster) -> Origin:
-    """A removal cannot be undone: here a backup is this cluster's only if etcd's ID says so too."""
+    """Determine which cluster a backup belongs to.
+
+    Because a removal cannot be undone, it counts as this cluster's only if the etcd cluster ID matches too.
+    """
     manifest = copy.manifest
     if manifest is None:
-        # Left by an abandoned fetch in this cluster's own folder.
+        # Partial files in this cluster's own directory were left by an abandoned fetch.
         left = copy.place == HERE and copy.set.partial and not (copy.trouble or copy.unread)
         return Origin.THIS if left and cluster.etcd_id else Origin.UNKNOWN
     origin = identify(manifest, cluster).origin
@@ -131,7 +139,7 @@ def _origin(copy: BackupCopy, cluster: RunningCluster) -> Origin:
 
 
 def removable_backups(view: ClusterView, locations: BackupLocations, now: float) -> tuple[Pruned, ...]:
-    """Everything to remove, by location, newest first; then manifests without files."""
+    """List everything to remove: backups by location, newest first, and then manifests without files."""
     backups = (
         Pruned(ruling.backup.key, ", ".join(ruling.reasons))  # type: ignore[arg-type]
         for ruled in rulings(view, locations, now).values()
@@ -141,7 +149,7 @@ def removable_backups(view: ClusterView, locations: BackupLocations, now: float)
 
 
 def _orphans(view: ClusterView, locations: BackupLocations) -> Iterator[Pruned]:
-    """Manifests of this cluster whose files are gone, left by an interrupted removal."""
+    """Yield this cluster's manifests whose files are gone. An interrupted removal leaves them behind."""
     rule_of, cluster, unlisted = rules_of(locations), identity_of(view), silent(view)
     for seen in view.places:
         if seen.place in unlisted or rule_of(seen.place).empty:
@@ -152,11 +160,11 @@ def _orphans(view: ClusterView, locations: BackupLocations) -> Iterator[Pruned]:
             if manifest is None or placed.set.files or not ours:
                 continue
             if manifest.snapshot.name.removesuffix(".db") + SUFFIX == manifest_name(placed.set):
-                yield Pruned(placed, "its files are gone already")
+                yield Pruned(placed, "its files are already gone")
 
 
 def lines_by_location(pruned: Sequence[Pruned]) -> Labelled:
-    """One line for each location."""
+    """Return a line for the backups, and one for the leftover manifests, in each location."""
     places: dict[str, list[Pruned]] = {}
     for each in pruned:
         places.setdefault(each.placed.place.label, []).append(each)
@@ -164,7 +172,7 @@ def lines_by_location(pruned: Sequence[Pruned]) -> Labelled:
     for label, there in places.items():
         for what, some in (
             ("backup", [each for each in there if each.placed.set.files]),
-            ("left-over manifest", [each for each in there if not each.placed.set.files]),
+            ("leftover manifest", [each for each in there if not each.placed.set.files]),
         ):
             stamps = listed([each.placed.set.stamp for each in some])
             if some:
@@ -173,9 +181,9 @@ def lines_by_location(pruned: Sequence[Pruned]) -> Labelled:
 
 
 class Thinning:
-    """Asks for a confirmation, then removes exactly what was listed.
+    """Asks for confirmation, then removes exactly what was listed.
 
-    Uses the recorded ``rules``; None means the currently configured ones.
+    It uses the recorded ``rules``, or the currently configured ones if they are None.
     """
 
     def __init__(self, rules: Retention | None = None, *, optional: bool = True) -> None:
@@ -184,7 +192,11 @@ class Thinning:
         self._shown: frozenset[tuple[str, str, str]] = frozenset()
 
     def ask(self, world: StepContext) -> Gate:
-        """No question if there is nothing to remove, or if that is unknown: then the work reports it."""
+        """Return the gate that lists what will be removed.
+
+        No question is asked if there is nothing to remove, or if that cannot be determined. The step's action
+        reports those cases.
+        """
         removable: tuple[Pruned, ...] = ()
         with suppress(NotAllowed):
             removable, stay = self._going(world)
@@ -193,15 +205,17 @@ class Thinning:
             return Gate()
         total = size(sum(each.placed.set.size for each in removable))
         prompt = f"Remove {counted(len(removable), 'old backup')} ({total})? This cannot be undone."
-        facts = (*lines_by_location(removable), *((("Kept", stay),) if stay else ()))
+        facts = lines_by_location(removable)
+        if stay:
+            facts = (*facts, ("Kept", stay))
         return Gate(GateKind.CONFIRM, prompt=prompt, optional=self._optional, facts=facts, action="Remove")
 
     def work(self, world: StepContext, report: Reporter) -> CheckResult:
-        """Remove only what was listed and may still be removed."""
+        """Remove the backups that were listed and that the rules still allow to be removed."""
         may_go, stay = self._going(world)
         removable = [each for each in may_go if each.key in self._shown]
         if not removable:
-            return CheckResult(True, f"No backup had to be removed. {stay}".rstrip())
+            return CheckResult(True, f"No backups needed to be removed. {stay}".rstrip())
         failed: list[str] = []
         gone = 0
         for each in removable:
@@ -221,7 +235,7 @@ class Thinning:
         return CheckResult(True, f"{_counts(gone - left, left)} removed.")
 
     def _going(self, world: StepContext) -> tuple[tuple[Pruned, ...], str]:
-        """Backups to remove, and a sentence about those kept as another cluster's."""
+        """Return the backups to remove, and a message about those that are kept because of their origin."""
         locations = self._rules.apply(world.backup_locations) if self._rules else world.backup_locations
         view = world.look_at_places(LOOK)
         sure_of_the_time(view, locations)
@@ -230,15 +244,15 @@ class Thinning:
 
 
 def remove(world: StepContext, placed: BackupCopy) -> None:
-    """Remove the files of one backup from one location, the manifest last, because it identifies them.
+    """Remove the files of one backup from one location. The manifest goes last, because it identifies them.
 
-    Raises NotAllowed for a name that is not a backup's, and the location's errors.
+    Raises NotAllowed if a name is not that of a backup file. The location's errors are passed on.
     """
     names = [*(placed.stored_name(file) for file in placed.set.files), manifest_name(placed.set)]
     for name in names:
         if not _OURS.fullmatch(name):
             raise NotAllowed(
-                f"{clean(name)} is not the name of a backup's file; it is left alone.",
+                f"{clean(name)} is not the name of a backup file, so it was not removed.",
                 code=Refusal.FILE_EXISTS,
             )
     place, folder = placed.place, placed.set.directory
@@ -252,7 +266,7 @@ def remove(world: StepContext, placed: BackupCopy) -> None:
             done = world.runner(place.name).run(argv, timeout=REMOVING)
             if not done.ok:
                 reason = done.reason
-                stays = f"The backup {placed.set.stamp} on {place.name} stays"
+                stays = f"The backup {placed.set.stamp} on {place.name} was not removed"
                 raise CommandFailed(f"{stays}: {reason}.", said=reason)
             _remove_own_folder(world, placed)
         case LocationKind.HERE:
@@ -264,15 +278,15 @@ def remove(world: StepContext, placed: BackupCopy) -> None:
 
 
 def _remove_orphan(world: StepContext, placed: BackupCopy) -> None:
-    """Remove a manifest after checking again that its files are gone. Raises as ``remove``."""
+    """Remove a manifest after checking again that its files are gone. Raises like ``remove_backup_copy``."""
     place, folder, name = placed.place, placed.set.directory, manifest_name(placed.set)
     manifest = placed.manifest
     assert manifest is not None
     files = [file.name for file in manifest.files]
     there = [each for file in files for each in (file, f"{file}{PART}", f"{file}{AGE}")]
     again = NotAllowed(
-        f"The backup {placed.set.stamp} is in {place.label} again; its manifest stays.",
-        "Look at it there.",
+        f"The backup {placed.set.stamp} has reappeared in {place.label}, so its manifest is kept.",
+        "Check that location.",
         code=Refusal.FILE_EXISTS,
     )
     match place.kind:
@@ -285,7 +299,7 @@ def _remove_orphan(world: StepContext, placed: BackupCopy) -> None:
                 raise again
             if not done.ok:
                 reason = done.reason
-                raise CommandFailed(f"{folder}/{name} on {place.name} stays: {reason}.", said=reason)
+                raise CommandFailed(f"Cannot remove {folder}/{name} on {place.name}: {reason}.", said=reason)
             _remove_own_folder(world, placed)
         case LocationKind.HERE:
             _remove_here(Path(folder), [name], unless=there)
@@ -297,23 +311,27 @@ def _remove_orphan(world: StepContext, placed: BackupCopy) -> None:
 
 
 def _remove_own_folder(world: StepContext, placed: BackupCopy) -> None:
-    """Remove the empty folder of a copy that came from another host; with other files in it, it stays."""
+    """Remove the directory of a copy that came from another host, unless it still contains files."""
     folder, host = placed.set.directory, placed.place.name
     if Path(folder).name.startswith(f"{placed.set.stamp}-"):
-        with suppress(EtcdTuiError):  # the backup is removed, and that counts
+        with suppress(EtcdTuiError):  # the backup itself is gone, which is what matters
             world.runner(host).run((*world.layout_of(host).sudo, "rmdir", "--", folder), timeout=REMOVING)
 
 
 def _remove_here(folder: Path, names: Sequence[str], unless: Sequence[str] = ()) -> None:
-    """The last of ``names`` is the manifest. Raises NotAllowed if a file of ``unless`` exists."""
+    """Remove the files ``names``, of which the last is the manifest, and the auxiliary files.
+
+    Raises NotAllowed if any file in ``unless_present`` exists.
+    """
     with alone_in(folder), faults(f"{folder} cannot be cleaned up"), ExitStack() as held:
-        for part in folder.glob(f"*{PART}"):  # locks files whose transfer may be stalled but not over
+        # Lock the partial files too: their transfer may be stalled rather than over.
+        for part in folder.glob(f"*{PART}"):
             held.enter_context(Landing(part.with_name(part.name.removesuffix(PART))))
         held.enter_context(manifests.alone_with(folder / names[-1]))
         if any((folder / name).exists() for name in unless):
             raise NotAllowed(
-                f"There is a backup in {folder} again; its manifest stays.",
-                "Look at it there.",
+                f"A backup has reappeared in {folder}, so its manifest is kept.",
+                "Check that directory.",
                 code=Refusal.FILE_EXISTS,
             )
         for name in names:
@@ -322,13 +340,17 @@ def _remove_here(folder: Path, names: Sequence[str], unless: Sequence[str] = ())
             for path in folder.glob(pattern):
                 path.unlink(missing_ok=True)
         sync_folder(folder)
-        with suppress(OSError):  # it contains other files, and stays
+        with suppress(OSError):  # keep the directory if it contains other files
             folder.rmdir()
 
 
 def _counts(backups: int, manifests: int) -> str:
-    words = [counted(backups, "old backup")] if backups or not manifests else []
-    return listed([*words, *([counted(manifests, "left-over manifest")] if manifests else [])])
+    words = []
+    if backups or not manifests:
+        words.append(counted(backups, "old backup"))
+    if manifests:
+        words.append(counted(manifests, "leftover manifest"))
+    return listed(words)
 
 
 def _kept(backup: Backup, copy: BackupCopy, cluster: RunningCluster) -> Kept:
@@ -342,6 +364,7 @@ def _kept(backup: Backup, copy: BackupCopy, cluster: RunningCluster) -> Kept:
         recognised=copy.set.packed is None,
         busy=copy.set.writing,
         dirty=copy.set.dirty,
-        doubted=backup.failed_rehearsal is not None,  # the rehearsed copy too: it holds the only record
+        # This includes the copy that was rehearsed, which holds the only record of the failure.
+        doubted=backup.failed_rehearsal is not None,
         backup=id(backup),
     )

@@ -1,6 +1,6 @@
-"""Rehearsal of a restore: into a temporary local etcd, whose contents are compared with the verified backup.
+"""Rehearse a restore into a temporary local etcd, and compare its contents with the verified backup.
 
-No cluster is touched. The result is stored in the manifest beside the snapshot, as the check ``restored``.
+No cluster is touched. The result is stored in the manifest next to the snapshot, as the check ``restored``.
 """
 
 from __future__ import annotations
@@ -35,18 +35,21 @@ from etcdtui.procedures.backup import manifests
 from etcdtui.remote.scratch_etcd import Died, KeyRecord, ScratchEtcd
 from etcdtui.text import clean, counted, grouped, listed
 
-SAMPLES = 64  # keys whose values are compared, besides the first, the last and the newest
-MOST = 5  # most differences that are listed
-Tell = Callable[[str, int, int], None]  # current activity, done, total; 0 if unknown
+# keys whose values are compared, in addition to the first, the last and the newest
+SAMPLES = 64
+MOST = 5
+# Receives the current activity, the amount done and the total (0 if unknown).
+Tell = Callable[[str, int, int], None]
 
 
 @dataclass(frozen=True, slots=True)
 class Rehearsed:
-    """Result of a rehearsal. ``outcome``: OK restored as verified, FAILED
-    not, NOT_APPLICABLE it could not run.
+    """The result of a rehearsal.
 
-    ``etcd`` is the version that restored it, ``seconds`` the total duration, ``at`` epoch seconds.
-    ``cluster`` is the name in the manifest; empty without one.
+    ``outcome`` is OK if the restored data matches what was verified, FAILED if it does not, and
+    NOT_APPLICABLE if the rehearsal could not run. ``etcd_version`` is the version that restored it,
+    ``seconds`` is the total duration, and ``started_at`` is in epoch seconds. ``cluster`` is the name in the
+    manifest, or empty if there is no manifest.
     """
 
     snapshot: Path
@@ -58,12 +61,12 @@ class Rehearsed:
     seconds: float = 0.0
     proof: Proof | None = None
     checks: tuple[Check, ...] = ()
-    kept: str = ""  # where the result is stored, or why it is not
+    kept: str = ""  # where the result was saved, or why it was not
     cluster: str = ""
 
     @property
     def check(self) -> Check:
-        """The result as a check of the manifest."""
+        """The result as a check for the manifest."""
         moment = manifests.moment(self.at).isoformat(timespec="seconds")
         details = (f"rehearsed {moment}", *([f"etcd {self.etcd}"] if self.etcd else []))
         return Check(RESTORED, self.outcome, self.sentence, details)
@@ -72,9 +75,10 @@ class Rehearsed:
 def rehearse(
     snapshot: Path, find: Callable[[], Binaries], tell: Tell, cancelled: Callable[[], bool]
 ) -> Rehearsed:
-    """Verify the file, restore it with the etcd from ``find``, compare, clean up, and store the result.
+    """Verify the file, restore it with the etcd from ``find_binaries``, compare, clean up, and save the
+    result.
 
-    Raises Cancelled; all other errors are part of the outcome.
+    Raises Cancelled. All other errors are reported in the result.
     """
     now, began = time.time(), time.monotonic()
     try:
@@ -91,7 +95,7 @@ def _tried(
 ) -> Rehearsed:
     proof = prove(
         snapshot,
-        progress=lambda done, total: tell(f"proving {snapshot.name}", done, total),
+        progress=lambda bytes_done, total: tell(f"verifying {snapshot.name}", bytes_done, total),
         cancelled=cancelled,
         etcd_hash=True,
     )
@@ -114,15 +118,17 @@ def _tried(
         return replace(done, outcome=outcome, sentence=sentence, hint=died.hint)
     wrong = next((check for check in checks if not check.ok), None)
     if wrong is not None:
-        sentence = f"Restored with etcd {binaries.version} it is NOT what was verified: {wrong.sentence}"
+        sentence = f"Restored with etcd {binaries.version}, it does NOT match the backup: {wrong.sentence}"
         return replace(done, outcome=Outcome.FAILED, sentence=sentence, checks=checks)
     facts = proof.facts
     sentence = (
-        f"Restored with etcd {binaries.version} it is what was verified: revision "
+        f"Restored with etcd {binaries.version}, it matches the backup: revision "
         f"{grouped(max(1, facts.last_revision))}, {counted_grouped(facts.live_keys, 'live key')}, "
         f"{counted(len(samples), 'object')} compared by value."
     )
-    hint = "It has no digest (--skip-hash-check): a changed value would not show." if proof.unsealed else ""
+    hint = ""
+    if proof.unsealed:
+        hint = "It has no digest (--skip-hash-check), so a changed value would go unnoticed."
     if proof.good and proof.kind is not FileKind.SNAPSHOT:
         hint = f"It is a copy of etcd's database file: {UNPROVEN}."
     return replace(done, sentence=sentence, hint=hint, checks=checks)
@@ -139,7 +145,7 @@ def _restored(
     facts = proof.facts
     assert facts is not None
     with ScratchEtcd(binaries, cancelled) as etcd:
-        tell("asking etcd's own program about the file", 0, 0)
+        tell("reading the snapshot status with etcd's own tool", 0, 0)
         yield _status(etcd, snapshot, facts, binaries)
         tell("restoring it", 0, 0)
         etcd.restore(snapshot, sealed=not proof.unsealed)
@@ -147,7 +153,7 @@ def _restored(
         etcd.start()
         tell("comparing", 0, len(samples))
         yield _revision(etcd.revision(), facts)
-        if facts.auth:  # it requires a password, so its database file is read instead
+        if facts.auth:  # etcd would require a password, so read its database file instead
             etcd.stop()
             yield from _on_disk(etcd.database, facts, samples, cancelled)
             return
@@ -156,14 +162,14 @@ def _restored(
         wrong = []
         for number, sample in enumerate(samples, 1):
             if cancelled():
-                raise Cancelled("The rehearsal was stopped; nothing is left of it.")
+                raise Cancelled("The rehearsal was stopped. Nothing was left behind.")
             wrong += _differs(sample, _as_sample(sample.key, etcd.key(sample.key, at)))
             tell("comparing", number, len(samples))
         yield _objects(wrong, len(samples))
 
 
 def _status(etcd: ScratchEtcd, snapshot: Path, facts: SnapshotFacts, binaries: Binaries) -> Check:
-    """Comparison of etcd's own hash of the file with ours."""
+    """Check that etcd computes the same revision, hash and key count for the file as etcdtui does."""
     status = etcd.status_of(snapshot)
     ours = (facts.revision, facts.etcd_hash)
     theirs = (status.get("revision"), status.get("hash"))
@@ -171,25 +177,28 @@ def _status(etcd: ScratchEtcd, snapshot: Path, facts: SnapshotFacts, binaries: B
     counts = (facts.entries, facts.live_keys, facts.live_keys + facts.raised)
     same = ours == theirs and status.get("totalKey") in counts
     if same:
-        sentence = f"etcd {binaries.version} makes the same hash of the file, {facts.etcd_hash:x}."
+        sentence = f"etcd {binaries.version} computes the same hash for the file: {facts.etcd_hash:x}."
         return Check("etcd's hash", Outcome.OK, sentence)
-    sentence = f"etcd {binaries.version} reads revision and hash {clean(str(theirs), 60)}, we {ours}."
+    sentence = (
+        f"etcd {binaries.version} reports revision and hash {clean(str(theirs), 60)}, "
+        f"but etcdtui computed {ours}."
+    )
     return Check("etcd's hash", Outcome.FAILED, sentence)
 
 
 def _revision(found: int, facts: SnapshotFacts) -> Check:
     wanted = max(1, facts.last_revision)
-    # A lease that expires at once deletes its keys, which adds a revision.
+    # A lease that expires immediately deletes its keys, which adds a revision.
     same = found == wanted or (facts.leases > 0 and found > wanted)
     said = f"It is at revision {grouped(found)}"
-    said += "." if same else f", and {grouped(wanted)} was verified."
+    said += "." if same else f", but the backup is at {grouped(wanted)}."
     return Check("revision", Outcome.OK if same else Outcome.FAILED, said)
 
 
 def _count(found: int, facts: SnapshotFacts) -> Check:
     same = found == facts.live_keys
-    said = f"{counted_grouped(found, 'key')} live in it"
-    said += "." if same else f", and {grouped(facts.live_keys)} were verified."
+    said = f"It has {counted_grouped(found, 'live key')}"
+    said += "." if same else f", but the backup has {grouped(facts.live_keys)}."
     return Check("keys", Outcome.OK if same else Outcome.FAILED, said)
 
 
@@ -197,7 +206,7 @@ def _objects(wrong: list[str], count: int) -> Check:
     if wrong:
         said = f"{len(wrong)} of {counted(count, 'object')} differ: {listed(wrong[:MOST])}."
         return Check("objects", Outcome.FAILED, said)
-    return Check("objects", Outcome.OK, f"{counted(count, 'object')} from everywhere, all the same.")
+    return Check("objects", Outcome.OK, f"{counted(count, 'object')} sampled, no differences.")
 
 
 def _on_disk(
@@ -220,27 +229,27 @@ def _as_sample(key: bytes, found: KeyRecord | None) -> Sample | None:
 
 
 def _differs(proven: Sample, found: Sample | None) -> list[str]:
+    """Return a list with the sample's key if the restored value differs, and an empty list otherwise."""
     return [] if found == proven else [clean(proven.text, 100)]
 
 
 def _other(snapshot: Path, proof: Proof) -> str:
-    """Why the file is not the manifest's; empty if it is, or without a manifest."""
+    """Return a message if the file is not the one in its manifest, or "" if it is or has no manifest."""
     told = _valid_manifest(snapshot)
     if told is None or told.snapshot.sha256 == proof.sha256:
         return ""
-    return f"{proof.name} was not restored: it is not the file that was verified, its SHA-256 differs."
+    return f"{proof.name} was not restored: its SHA-256 differs from that of the file that was verified."
 
 
 def _older(version: str, facts: SnapshotFacts) -> tuple[str, str] | None:
-    """Why this etcd version is unsuitable: an older one cannot read data of a newer one."""
+    """Return a message and a hint if this etcd is too old to read the snapshot, and None otherwise."""
     needed = max(_minor(facts.cluster_version), _minor(facts.storage_version))
     if _minor(version) >= needed:
         return None
     wanted = f"{needed[0]}.{needed[1]}"
     return (
-        f"The etcd here is {version}, and the backup was written by etcd {wanted}: an older one cannot "
-        "restore it.",
-        f"Put etcd {wanted} into a folder and name that in {VARIABLE}.",
+        f"The local etcd is {version}, which is too old to restore a backup written by etcd {wanted}.",
+        f"Put etcd {wanted} in a directory and set {VARIABLE} to it.",
     )
 
 
@@ -252,7 +261,7 @@ def _minor(version: str) -> tuple[int, int]:
 
 
 def reject(file: Path, error: EtcdTuiError) -> Rehearsed:
-    """The result for a file from which no snapshot could be taken."""
+    """Return the result for a file from which no snapshot could be extracted."""
     done = replace(_untried(file, error), at=time.time())
     if isinstance(error, Damaged):
         return replace(done, outcome=Outcome.FAILED, sentence=f"It was not restored: {error.message}")
@@ -260,11 +269,12 @@ def reject(file: Path, error: EtcdTuiError) -> Rehearsed:
 
 
 def _untried(snapshot: Path, error: EtcdTuiError) -> Rehearsed:
-    return Rehearsed(snapshot, Outcome.NOT_APPLICABLE, f"It could not be tried: {error.message}", error.hint)
+    message = f"The rehearsal could not run: {error.message}"
+    return Rehearsed(snapshot, Outcome.NOT_APPLICABLE, message, error.hint)
 
 
 def _valid_manifest(snapshot: Path) -> Manifest | None:
-    """The valid manifest beside the snapshot, if there is one. Raises LocalFault."""
+    """Return the valid manifest next to the snapshot, if there is one. Raises LocalFault."""
     with suppress(BadManifest):
         manifest = manifests.read(manifests.beside(snapshot))
         return manifest if manifest and manifest.snapshot.name == snapshot.name else None
@@ -279,7 +289,7 @@ def _cluster(snapshot: Path) -> str:
 
 
 def _remembered(done: Rehearsed) -> Rehearsed:
-    """Store the result in the manifest; a failure to write it does not change the result."""
+    """Save the result in the manifest. A failure to write it does not change the outcome."""
     if done.outcome is Outcome.NOT_APPLICABLE:
         return done
     path = manifests.beside(done.snapshot)
@@ -292,5 +302,5 @@ def _remembered(done: Rehearsed) -> Rehearsed:
             checks = [check for check in manifest.checks if check.name != RESTORED]
             manifests.replace_with(path, replace(manifest, checks=(*checks, done.check)))
     except EtcdTuiError as fault:
-        return replace(done, kept=f"That could not be written into its manifest: {fault.message}")
-    return replace(done, kept=f"That is written into {path.name}.")
+        return replace(done, kept=f"The result could not be saved in the manifest: {fault.message}")
+    return replace(done, kept=f"The result is saved in {path.name}.")

@@ -1,4 +1,4 @@
-"""Translation of cluster-backup.sh's error messages."""
+"""Explain the error messages of cluster-backup.sh."""
 
 from __future__ import annotations
 
@@ -11,8 +11,7 @@ from etcdtui.text import clean
 _KNOWN = (
     (
         r"sudo: .*password is required|sudo: .*not allowed|is not in the sudoers",
-        "sudo on {host} does not let us run it: “{line}”. Allow the login user sudo without a "
-        "password there.",
+        "sudo on {host} refused to run the script: “{line}”. Give the login user passwordless sudo there.",
     ),
     (
         r"This script must be run as root",
@@ -20,37 +19,37 @@ _KNOWN = (
     ),
     (
         r"required dependencies not found",
-        "The script finds no etcd on {host}: etcd.env or etcd-common-tools are missing there. Take the "
-        "backup on a host where the etcd pod runs.",
+        "The script cannot find etcd on {host}: etcd.env or etcd-common-tools is missing. Take the "
+        "backup on a host where the etcd pod is running.",
     ),
     (
         r"Currently the (?P<what>\S+) operator is progressing",
-        "The operator {what} is rolling out a change, so the script refused; it wrote nothing. Wait until "
-        "the rollout has ended and try again.",
+        "The {what} operator is rolling out a change, so the script refused to run and wrote nothing. "
+        "Wait for the rollout to finish and try again.",
     ),
     (
         r"Could not find the status of the (?P<what>[\w-]+)",
-        "The script could not ask the API about the operator {what}, so it refused; it wrote nothing. See "
-        "why the API does not answer on {host}.",
+        "The script could not get the status of the {what} operator, so it refused to run and wrote nothing. "
+        "Check why the API does not answer on {host}.",
     ),
     (
         r"[Bb]ackup integrity verification failed",
-        "The script checked the snapshot it had saved on {host} and found it corrupted; it removed both "
-        "files. Take the backup on another host, and look at the disk of this one.",
+        "The script found that the snapshot it had saved on {host} was corrupted, and removed both "
+        "files. Take the backup on another host, and check the disk of this one.",
     ),
     (
         r"[Nn]o space left on device|[Dd]isk quota exceeded",
         "The disk of {folder} on {host} is full. The partial backup is unusable. Remove old backups that are "
-        "safely elsewhere, then try again.",
+        "safely stored elsewhere, then try again.",
     ),
     (
         r"[Ff]ile too large",
-        "{folder} on {host} takes no file so large: “{line}”. What was written is no backup. Name another "
-        "folder (layout.backups).",
+        "The file is too large for {folder} on {host}: “{line}”. The partial backup is unusable. Choose "
+        "another directory (layout.backups).",
     ),
     (
         r"[Rr]ead-only file system",
-        "{folder} on {host} is on a filesystem that cannot be written to: “{line}”.",
+        "{folder} on {host} is on a read-only filesystem: “{line}”.",
     ),
     (
         r"{script}: (?:command not found|No such file|not found|Permission denied)",
@@ -58,14 +57,14 @@ _KNOWN = (
     ),
     (
         r"error finding (?:manifests|static-pod-resources) for the (?P<what>[\w-]+) pod",
-        "The static pod {what} does not run from {host}'s manifests, so the script stopped. Take the backup "
+        "The static pod {what} is not in the manifests on {host}, so the script stopped. Take the backup "
         "on another host.",
     ),
 )
 
 
 def explain(host: str, folder: str, script: str) -> Explain:
-    """Known failures of cluster-backup.sh as sentences."""
+    """Return a function that explains a failure of cluster-backup.sh, or returns "" for an unknown one."""
 
     def words(status: int, output: str) -> str:
         for pattern, sentence in _KNOWN:
@@ -81,7 +80,7 @@ def explain(host: str, folder: str, script: str) -> Explain:
         problem = causes.explain(output)
         if problem is not None:
             return (
-                f"The script on {host} ended with exit code {status}: {problem.message}. It said last: "
+                f"The script on {host} exited with code {status}: {problem.message}. Its last output was "
                 f"“{causes.last_words(output)}”."
             )
         return ""

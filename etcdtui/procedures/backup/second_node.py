@@ -1,5 +1,7 @@
-"""Copy of a backup on a second control plane node. Without a store, the first node and this machine have the
-only copies, and both may be lost."""
+"""Copy a backup to a second control plane node.
+
+Without a store, the only other copies are on the first node and on this machine, and both could be lost.
+"""
 
 from __future__ import annotations
 
@@ -26,14 +28,14 @@ from etcdtui.text import size
 
 KEY: Final = "second node"
 COPIED: Final = "copied"
-"""Fact of the copy's step: the folder on the second node."""
-AGAIN = 10.0  # seconds for querying every source again
+"""The fact in which the copy step records the directory on the second node."""
+AGAIN = 10.0  # seconds to wait for all sources to be polled again
 
 
 def choose_second(
     view: ClusterView, layout_of: Callable[[str], Layout], need: int, first: str
 ) -> choice.Candidate | str:
-    """The fittest host besides ``first``, or the reason why there is none, without a final dot."""
+    """Return the best host other than ``first_host``, or why there is none (without a full stop)."""
     others = [host for host in view.hosts if host.name != first]
     found = [choice.assess(view, host, layout_of(host.name), need) for host in others]
     good = [one for one in found if isinstance(one, choice.Candidate)]
@@ -44,7 +46,7 @@ def choose_second(
 
 
 def second_steps(decided: BackupDecision, homes_of: FoldersOf) -> tuple[Step, ...]:
-    """The steps of the copy, which can be skipped; none without a second node."""
+    """Make the skippable steps that copy the backup to the second node. Without one, there are no steps."""
     host = decided.second
     if not host:
         return ()
@@ -53,29 +55,31 @@ def second_steps(decided: BackupDecision, homes_of: FoldersOf) -> tuple[Step, ..
     copy = Step(
         key=KEY,
         title=phase,
-        why=f"{decided.host} and this machine may both be lost. SHA-256 is compared on both sides.",
+        why=f"{decided.host} and this machine could both be lost. SHA-256 is compared on both sides.",
         action=LocalWork(_copy(decided, homes_of)),
         host=host,
         skip_if=_unopened(host) if decided.second_pod else None,
-        cancel=f"What was copied stays on {host}; {WriteKey.RESUME} continues from there.",
+        cancel=f"Copied data is kept on {host}, and {WriteKey.RESUME} continues from there.",
         phase=phase,
-        changes=(Change("a copy of the backup is in its backup folder", host=host),),
+        changes=(Change("a copy of the backup is in its backup directory", host=host),),
     )
-    return (*((replace(pod, phase=phase, skippable=True),) if decided.second_pod else ()), copy)
+    if decided.second_pod:
+        return (replace(pod, phase=phase, skippable=True), copy)
+    return (copy,)
 
 
 def copied_to(decided: BackupDecision, world: StepContext) -> str:
-    """The second node, if this run has copied the backup there; else empty."""
+    """Return the second node if this run has copied the backup to it, and "" otherwise."""
     return decided.second if world.fact(KEY, COPIED) else ""
 
 
 def why_missing(decided: BackupDecision, world: StepContext) -> str:
-    """Why this run made no copy on a second node, in sentences; empty if it did, or was not to."""
+    """Explain why this run made no copy on a second node. Return "" if it made one or none was requested."""
     if decided.no_second:
-        return f"No second node has one: {decided.no_second}."
+        return f"No second node has a copy: {decided.no_second}."
     if not decided.second or copied_to(decided, world):
         return ""
-    return f"There is none on {decided.second}. {world.sentence_of(KEY).rstrip('.')}."
+    return f"There is no copy on {decided.second}. {world.sentence_of(KEY).rstrip('.')}."
 
 
 @deferred
@@ -91,21 +95,22 @@ def _copy(world: StepContext, report: Reporter, decided: BackupDecision, homes_o
     with alone_in(homes.folder):
         path, manifest = manifests.kept(homes.folder)
         total = sum(file.size for file in manifest.files)
-        # Half of what the plan wanted, because a part may be there from an interrupted attempt.
+        # Require only half the space that the plan did, because an interrupted attempt may have copied part
+        # of it.
         unfit = _unfit(world.look_again(AGAIN), host, layout, total + choice.RESERVE)
         if unfit:
             return CheckResult(False, f"{unfit}.")
-        # A folder of its own, because backups of several hosts may have the same names.
+        # Use a separate directory, because backups from different hosts may have the same file names.
         folder = f"{layout.at(layout.backups)}/{homes.folder.name}"
         copy_to_host(world.runner(host), layout.sudo, manifest.files, homes.folder, folder, report)
         copy = Copy(host, folder, manifests.moment(world.now()), "sha256 made there")
         manifests.note_copy(path, manifest, copy)
-    said = f"Both files ({size(total)}) are in {folder} on {host}, SHA-256 compared."
+    said = f"Both files ({size(total)}) are in {folder} on {host}, and their SHA-256 digests match."
     return CheckResult(True, said, {COPIED: folder})
 
 
 def _unfit(view: ClusterView, name: str, layout: Layout, need: int) -> str:
-    """The reason against a copy on this host now, without a final dot; empty if there is none."""
+    """Return why this host cannot take a copy now (without a full stop), or "" if it can."""
     host = next((host for host in view.hosts if host.name == name), None)
     if host is None:
         return f"{name} is no longer known as a host of {view.name}"

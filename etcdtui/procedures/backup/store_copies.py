@@ -1,4 +1,4 @@
-"""Uploads of a verified backup to stores, encrypted if configured, and verified there."""
+"""Upload a verified backup to stores, encrypting it if configured, and verify it there."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ from etcdtui.text import listed, size
 
 
 def stored(name: str) -> Change:
-    """The declared change of an upload to the store ``name``."""
+    """Return the change that an upload to the store ``name`` declares."""
     return Change(f"a copy of the backup is in “{name}”")
 
 
 @deferred_work
 def put_into(world: StepContext, report: Reporter, name: str, homes_of: FoldersOf) -> CheckResult:
-    """Upload both files to one store and verify them there; the local manifest lists the copy."""
+    """Upload both files to one store, verify them there, and record the copy in the local manifest."""
     homes = homes_of(world)
     with alone_in(homes.folder):
         return _put(world, report, homes, name)
@@ -40,7 +40,9 @@ def _put(world: StepContext, report: Reporter, homes: BackupFolders, name: str) 
     items = [Item(homes.folder / f.name, f"{homes.prefix}/{f.name}", f.sha256) for f in manifest.files]
     done = _sent(configured, store, items, homes.folder, f"{homes.prefix}/{path.name}", report)
     how = listed(list(dict.fromkeys(uploaded.how for uploaded in done)))
-    sealed = tuple(File(s.name.rpartition("/")[2], s.size, s.sha256) for s in done) if configured.seal else ()
+    sealed: tuple[File, ...] = ()
+    if configured.seal:
+        sealed = tuple(File(s.name.rpartition("/")[2], s.size, s.sha256) for s in done)
     copy = Copy(name, homes.prefix, manifests.moment(world.now()), f"sha256, {how}", sealed)
     manifests.note_copy(path, manifest, copy)
     total = size(sum(uploaded.size for uploaded in done))
@@ -68,12 +70,13 @@ def _sent(
     there, missing = _encrypted_there(configured, store, items, [m for m in (ours, theirs) if m], report)
     if missing:
         with configured.seal(missing, folder, report.moved, report.cancelled) as sealed:
-            # With a manifest of this backup, objects missing in it are leftovers, too.
+            # If the store has a manifest of this backup, objects that it does not list are leftovers too.
             renew = broke_off or theirs is not None
             there += _upload(configured, store, sealed, report, renew=renew)
     recorded = {(file.size, file.sha256) for file in _encrypted_in(theirs)} if theirs else set()
     if recorded and not {(s.size, s.sha256) for s in there} <= recorded:
-        store.delete(manifest)  # it lists objects that were replaced; a new one follows
+        # It lists objects that were replaced; a new one is written later
+        store.delete(manifest)
     return there
 
 
@@ -84,8 +87,10 @@ def _encrypted_there(
     known: Sequence[Manifest],
     report: Reporter,
 ) -> tuple[tuple[Uploaded, ...], list[Item]]:
-    """Items already in the store, and missing ones. Encrypting a file twice gives different objects, so
-    only a manifest can identify them."""
+    """Return the items that are already in the store, and those that are missing.
+
+    Encrypting a file twice gives different objects, so only a manifest can identify them.
+    """
     there: list[Uploaded] = []
     missing: list[Item] = []
     for item in items:
@@ -95,7 +100,7 @@ def _encrypted_there(
         if uploaded is None:
             missing.append(item)
         else:
-            report.say(f"{name} is in {configured.name} already, whole; it is not sent again.")
+            report.say(f"{name} is already in {configured.name} and intact, so it is not uploaded again.")
             there.append(uploaded)
     return tuple(there), missing
 
@@ -105,7 +110,7 @@ def _encrypted_in(manifest: Manifest) -> list[File]:
 
 
 def _same_backup(store: Store, name: str, ours: Manifest) -> Manifest | None:
-    """The store's manifest, if it is of the same two files."""
+    """Return the store's manifest if it describes the same two files as the local one."""
     try:
         theirs = manifests.parsed(manifests.raw_in(store, name), name)
     except BadManifest:
@@ -118,13 +123,13 @@ def _upload(
 ) -> tuple[Uploaded, ...]:
     for item in items if renew else ():
         if _differs(store, item, report):
-            report.say(f"{item.name} in {configured.name} is from an interrupted upload; it is sent again.")
+            report.say(f"Replacing {item.name} in {configured.name}, left by an interrupted upload.")
             store.delete(item.name)
     return upload(store, items, report.moved, report.cancelled)
 
 
 def _differs(store: Store, item: Item, report: Reporter) -> bool:
-    """Whether a different object of that name exists."""
+    """Return whether the store has a different object under the item's name."""
     here = File(item.path.name, item.path.stat().st_size, item.sha256)
     there = already_in(store, item.name, [here], report.moved, report.cancelled)
     return there is None and store.stat(item.name) is not None

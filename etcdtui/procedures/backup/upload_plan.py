@@ -1,4 +1,4 @@
-"""Plan for uploading a verified local backup to stores that lack it."""
+"""The plan that uploads a verified local backup to the stores that do not have it."""
 
 from __future__ import annotations
 
@@ -29,14 +29,14 @@ KIND = "upload"
 
 @dataclass(frozen=True, slots=True)
 class UploadDecision:
-    folder: str  # its name on this machine
+    folder: str  # name of the backup's directory on this machine
     stamp: str
     stores: tuple[str, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class UploadRequest:
-    """Upload the newest backup that is missing in some stores, a possibly dirty one last."""
+    """A request to upload the newest backup that a store is missing. Possibly dirty backups come last."""
 
     kind: ClassVar[str] = KIND
 
@@ -44,7 +44,7 @@ class UploadRequest:
         locations = context.cluster.backup_locations
         lacking = owed(context.view, [store.name for store in locations.stores])
         if not lacking:
-            raise NothingToDo("Each store that can be listed has the last verified backup.")
+            raise NothingToDo("Every reachable store already has the last verified backup.")
         newest = next((found for found, _ in lacking if not found.dirty), lacking[0][0])
         stores = [name for found, name in lacking if found == newest]
         return plan(locations, newest, stores, procedure_id=context.new_id(KIND))
@@ -53,16 +53,16 @@ class UploadRequest:
 def plan(
     locations: BackupLocations, backup: Backup, stores: Sequence[str], *, procedure_id: str
 ) -> Procedure:
-    """Upload the local copy of ``backup`` to ``stores``. Raises NotAllowed."""
+    """Plan to upload the local copy of ``backup`` to ``stores``. Raises NotAllowed."""
     copy = backup.copy_in(HERE)
     if copy is None or not copy.proven:
         raise NotAllowed(
-            f"The backup {backup.stamp} is not verified on this machine, so it is not uploaded.",
+            f"The backup {backup.stamp} is not verified on this machine, so it cannot be uploaded.",
             f"Resume the run that copied it ({WriteKey.RESUME}), or copy it from the cluster again.",
             code=Refusal.BAD_BACKUP,
         )
     if not stores:
-        raise NotAllowed(f"No store lacks the backup {backup.stamp}.", code=Refusal.NOTHING_TO_DO)
+        raise NotAllowed(f"No store is missing the backup {backup.stamp}.", code=Refusal.NOTHING_TO_DO)
     for name in stores:
         locations.store(name)
     decided = UploadDecision(Path(copy.set.directory).name, backup.stamp, tuple(stores))
@@ -77,12 +77,12 @@ def build(procedure_id: str, cluster: str, decided: UploadDecision) -> Procedure
             context.backup_locations.locate(folder), f"{safe(context.backup_locations.cluster)}/{folder}"
         )
 
-    stays = "The copy on this machine stays; the upload can be started again."
+    stays = "The copy on this machine is kept, and the upload can be started again."
     uploads = (
         Step(
             key=f"store {name}",
             title=f"Upload to “{name}”",
-            why=f"“{name}” does not have this backup. What it then has is compared with the files here.",
+            why=f"“{name}” does not have this backup. The uploaded copy is compared with the local files.",
             action=LocalWork(put_into(name, homes)),
             cancel=stays,
             changes=(stored(name),),
@@ -92,7 +92,7 @@ def build(procedure_id: str, cluster: str, decided: UploadDecision) -> Procedure
     manifest = Step(
         key="manifest",
         title="Write the manifest to every copy",
-        why="Only a copy with its manifest is verified.",
+        why="A copy counts as verified only if it has a manifest.",
         action=LocalWork(put_manifest(homes)),
         cancel=stays,
         skippable=False,
@@ -107,7 +107,7 @@ def build(procedure_id: str, cluster: str, decided: UploadDecision) -> Procedure
     end = Step(
         key="end",
         title="List the verified copies",
-        why="Every place is listed again.",
+        why="Every location is listed again.",
         action=LocalWork(said),
         skippable=False,
         changes=(),

@@ -1,4 +1,4 @@
-"""The verified copies of a backup in all places: their manifests, and where they are now."""
+"""Write the manifest to every verified copy of a backup, and report where the copies are."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.stores.base import Item, Store, upload
 from etcdtui.text import counted, listed
 
-WRITTEN: Final = Change("the manifest of the backup is beside every copy")
-"""The declared change of ``put_manifest``."""
+WRITTEN: Final = Change("the backup's manifest is stored with every copy")
+"""The change that ``distribute_manifest`` declares."""
 
 
 def manifest_of(world: StepContext, decided: BackupDecision) -> Manifest:
-    """The local manifest of this run's backup. Raises as ``manifests.kept``."""
+    """Load the local manifest of this run's backup. Raises like ``manifests.load_manifest``."""
     return manifests.kept(folders_of(decided)(world).folder)[1]
 
 
@@ -37,8 +37,10 @@ def manifest_of(world: StepContext, decided: BackupDecision) -> Manifest:
 def put_manifest(
     world: StepContext, report: Reporter, homes_of: FoldersOf, decided: BackupDecision | None = None
 ) -> CheckResult:
-    """Write the final manifest beside all copies, on hosts only for the run that ``decided`` on them. Only a
-    copy with a manifest counts."""
+    """Write the final manifest next to every copy. A copy counts only if it has a manifest.
+
+    Copies on hosts get it only if the ``decision`` of the run that made them is passed.
+    """
     homes = homes_of(world)
     path, manifest, raw = manifests.kept_as_written(homes.folder)
     digest = sha256(raw).hexdigest()
@@ -59,7 +61,7 @@ def put_manifest(
         try:
             store, names = configured.open(), [file.name for file in _files(manifest, copy)]
             if gone := [name for name in names if store.stat(f"{homes.prefix}/{name}") is None]:
-                report.say(f"{configured.name} no longer has {listed(gone)}: no manifest is put there.")
+                report.say(f"{configured.name} no longer has {listed(gone)}, so it gets no manifest.")
                 continue
             _renew(store, item, manifest, report)
             done.append(Location(LocationKind.STORE, configured.name))
@@ -67,12 +69,12 @@ def put_manifest(
             failed.append(str(exc))
     where = listed([_at(place) for place in done])
     if failed:
-        return CheckResult(False, f"The manifest is only stored {where}: {' '.join(failed)}")
+        return CheckResult(False, f"The manifest is only stored {where}. {' '.join(failed)}")
     return CheckResult(True, f"The manifest is stored {where}.")
 
 
 def _on_hosts(decided: BackupDecision | None, manifest: Manifest) -> Iterator[tuple[str, str]]:
-    """The hosts on which this run made copies, each with its folder."""
+    """Yield each host on which this run made a copy, with the copy's directory."""
     if decided is None:
         return
     yield decided.host, decided.folder
@@ -87,11 +89,13 @@ def whereabouts(
     stores: Sequence[str],
     second: str = "",
 ) -> str:
-    """Places of the verified copies and their number, then what is missing in ``stores`` and on the host
-    ``second``; for the middle of a sentence.
+    """Describe where the verified copies are, and which of ``stores`` and ``second_node`` have none.
 
-    A copy listed in the manifest may be gone since, or lack its own manifest. If a store's list lacks the
-    copy, each file is queried, because some stores update their lists late or never.
+    The text continues a sentence such as "The backup is …".
+
+    A copy that is listed in the manifest may have been removed since, or may lack its own manifest. If a
+    store's listing does not show the copy, each file is queried, because some stores update their listings
+    late or never.
     """
     backups = [b for b in view.known_backups if b.manifest and b.manifest.snapshot == manifest.snapshot]
     unlisted = silent(view)
@@ -99,7 +103,8 @@ def whereabouts(
     unknown: list[str] = []
     short: list[Location] = []
     wanted = [Location(LocationKind.STORE, name) for name in stores]
-    wanted += [Location(LocationKind.HOST, second)] if second else []
+    if second:
+        wanted.append(Location(LocationKind.HOST, second))
     for place in wanted:
         if place in proven:
             continue
@@ -117,21 +122,21 @@ def whereabouts(
     bare = [place.name for place in short if place in whole]
     lacking = [place for place in short if place not in whole]
     stored = list(dict.fromkeys(_at(place) for place in proven))
-    sentences = ["in none of the places that can be listed now."]
+    sentences = ["not in any location that is reachable now."]
     if stored:
         sentences = [f"stored {listed(stored)}: {counted(len(stored), 'copy', 'copies')}."]
     if missing := [f"“{place.name}”" for place in lacking if not place.is_host]:
-        sentences.append(f"It is NOT in {listed(missing)}; the next start offers the upload again.")
+        sentences.append(f"It is NOT in {listed(missing)}. The upload is offered again at the next start.")
     sentences += [f"It is NOT on {place.name}." for place in lacking if place.is_host]
     if bare:
-        sentences.append(f"{listed(bare)} has its files without a manifest: they are not verified there.")
+        sentences.append(f"{listed(bare)} has the files but no manifest, so that copy is not verified.")
     if unknown:
-        sentences.append(f"{listed(unknown)} does not answer: whether it has the backup is unknown.")
+        sentences.append(f"{listed(unknown)} is not responding, so it may or may not have the backup.")
     return " ".join(sentences)
 
 
 def _asked(locations: BackupLocations, manifest: Manifest, name: str) -> bool:
-    """Whether all files of this store's copy exist, including the manifest. Raises the store's errors."""
+    """Return whether the store has all files of its copy, and the manifest. Raises the store's errors."""
     copy = next((copy for copy in manifest.copies if copy.place == name), None)
     if copy is None:
         return False
@@ -144,18 +149,23 @@ def _asked(locations: BackupLocations, manifest: Manifest, name: str) -> bool:
 
 
 def _files(manifest: Manifest, copy: Copy) -> tuple[File, ...]:
-    """The files of a copy, as stored there."""
+    """Return the files of a copy as they are stored: encrypted, if the copy is."""
     return copy.encrypted or manifest.files
 
 
 def _at(place: Location) -> str:
-    """For the middle of a sentence: here, on masternode2, in “nexus”."""
-    return place.label if place == HERE else f"on {place.name}" if place.is_host else f"in “{place.name}”"
+    """Format a location for use inside a sentence: here, on masternode2, in “nexus”."""
+    if place == HERE:
+        return place.label
+    return f"on {place.name}" if place.is_host else f"in “{place.name}”"
 
 
 def _renew(store: Store, item: Item, manifest: Manifest, report: Reporter) -> None:
-    """Upload the manifest. An existing one of the same backup stays, because without it the copy would not
-    count for a moment; an invalid one is replaced."""
+    """Upload the manifest, replacing an invalid one.
+
+    An existing manifest of the same backup is kept, because the copy would not count while it is being
+    replaced.
+    """
     if store.stat(item.name) is not None:
         raw = manifests.raw_in(store, item.name)
         try:
@@ -165,11 +175,11 @@ def _renew(store: Store, item: Item, manifest: Manifest, report: Reporter) -> No
         else:
             if there.files != manifest.files:
                 raise NotAllowed(
-                    f"{store.name} has a manifest {item.name} of another backup; it is not overwritten.",
-                    "Look at it there, and move it away if it is not wanted.",
+                    f"{item.name} in {store.name} is another backup's manifest, so it was not overwritten.",
+                    "Check it in the store, and move it away if it is not needed.",
                     code=Refusal.FILE_EXISTS,
                 )
             if sha256(raw).hexdigest() != item.sha256:
-                report.say(f"{store.name} keeps the manifest it has; it is of the same files.")
+                report.say(f"{store.name} keeps its existing manifest, which describes the same files.")
             return
     upload(store, [item], None, report.cancelled)

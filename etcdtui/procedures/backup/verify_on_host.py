@@ -1,4 +1,4 @@
-"""Checks of a backup's two files on the host that wrote them."""
+"""Check the two files of a backup on the host that wrote them."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from etcdtui.remote.runner import Completed, Runner
 from etcdtui.shell import script
 from etcdtui.text import clean, listed, size
 
-LOOK = 20.0  # seconds for listing a folder
-PROVE = 300.0  # seconds for reading a snapshot once
+LOOK = 20.0  # seconds to list a directory
+PROVE = 300.0  # seconds to read a snapshot once
 
 _LIST = script("backup/list")
 
@@ -27,7 +27,7 @@ _FILE = re.compile(r"file (\d+) (\d+) ([0-7]+) (\S+) (.+)")
 
 @dataclass(frozen=True, slots=True)
 class Listing:
-    """The backups in one folder, and the owners of their files."""
+    """The backups in one directory, and the owners of their files."""
 
     sets: tuple[BackupSet, ...]
     owners: dict[str, str]
@@ -35,7 +35,7 @@ class Listing:
 
 @dataclass(frozen=True, slots=True)
 class HostVerification:
-    """Result of reading the two files once. ``checksum`` is None if it could not be computed."""
+    """The result of reading both files once. ``checksum_matches`` is None if it could not be computed."""
 
     checksum: bool | None
     entries: int  # in the tar archive
@@ -43,7 +43,7 @@ class HostVerification:
 
 
 def list_folder(runner: Runner, sudo: Sequence[str], folder: str) -> Listing:
-    """List the backup files in ``folder``. Raises CommandFailed, SudoRefused and the Runner's errors."""
+    """List the backup files in ``directory``. Raises CommandFailed, SudoRefused and the Runner's errors."""
     done = runner.run((*sudo, "sh", "-c", _LIST, "list-backups", folder), timeout=LOOK)
     if not done.ok:
         raise _failed(runner.host, f"{folder} on {runner.host} cannot be listed", done)
@@ -82,19 +82,19 @@ def prove(runner: Runner, sudo: Sequence[str], backup: BackupSet) -> HostVerific
 
 
 def stamps_in(output: str) -> tuple[str, ...]:
-    """Stamps of snapshots in the script's output, the saved one first."""
+    """Return the stamps of the snapshots named in the script's output, with the saved one first."""
     saved = [m[1] for m in _SAVED.finditer(output)][::-1]
     named = [m[1] for m in _ANY.finditer(output)][::-1]
     return tuple(dict.fromkeys([*saved, *named]))
 
 
 def made_by(listing: Listing, output: str, newest_before: str) -> BackupSet | None:
-    """The backup written by this run: the one named in its output, else the newest new one."""
+    """Return the backup that this run wrote: the one named in its output, or else the newest new one."""
     for stamp in stamps_in(output):
         found = next((s for s in listing.sets if s.stamp == stamp), None)
         if found is not None:
             return found
-    # On one host the later mtime decides, because stamps repeat when local time goes back an hour in autumn.
+    # On one host, compare modification times, because stamps repeat when the clocks go back in autumn.
     before = next((s.finished for s in listing.sets if s.stamp == newest_before), None)
     if before is not None:
         return next((s for s in listing.sets if s.finished > before), None)
@@ -102,36 +102,38 @@ def made_by(listing: Listing, output: str, newest_before: str) -> BackupSet | No
 
 
 def complaint(backup: BackupSet, in_use: int) -> str:
-    """Why the files cannot be a good backup, by names and sizes; empty if they can."""
+    """Explain why the names or sizes of the files rule out a good backup. Return "" if they do not."""
     where = f"in {backup.directory} on {backup.host}"
     files = listed([f"{f.name} ({size(f.size)})" for f in backup.files])
     words = {
         Completeness.WRITING: "is still being written",
-        Completeness.ONLY_SNAPSHOT: "is only half a backup, the static resources are missing",
-        Completeness.ONLY_RESOURCES: "is only half a backup, the snapshot is missing",
+        Completeness.ONLY_SNAPSHOT: "is missing the static resources",
+        Completeness.ONLY_RESOURCES: "is missing the snapshot",
         Completeness.HALF_WRITTEN: "is half-written",
-        Completeness.EMPTY: "holds an empty file",
+        Completeness.EMPTY: "contains an empty file",
     }.get(backup.completeness)
     if words:
-        return f"What lies {where} {words}: {files}. It is no backup: take another one."
+        return f"The backup {where} {words}: {files}. It is not usable. Take another one."
     snapshot = backup.snapshot
     if snapshot is not None and snapshot.size * 2 < in_use:
         return (
-            f"{snapshot.name} {where} has only {size(snapshot.size)}, while the database holds {size(in_use)}"
-            ": something is missing. Do not rely on it, take another one."
+            f"{snapshot.name} {where} is only {size(snapshot.size)}, but the database holds {size(in_use)}, "
+            "so data is missing. Do not rely on it. Take another backup."
         )
     return ""
 
 
 def modes(backup: BackupSet, owners: dict[str, str]) -> str:
-    """A sentence if users other than root may read the files; else empty."""
+    """Return a warning if users other than root can read the files, and "" otherwise."""
     open_ = [f"{f.name} (mode {f.mode:o})" for f in backup.files if f.mode & 0o077]
     foreign = [f"{f.name} ({owners[f.name]})" for f in backup.files if owners.get(f.name, "root") != "root"]
     said = []
     if open_:
-        said.append(f"Others may read {listed(open_)}: it holds every secret of the cluster; chmod 600 it.")
+        said.append(
+            f"Other users can read {listed(open_)}. A backup holds every secret of the cluster: chmod 600 it."
+        )
     if foreign:
-        said.append(f"Not root's own: {listed(foreign)}.")
+        said.append(f"Not owned by root: {listed(foreign)}.")
     return " ".join(said)
 
 
@@ -139,8 +141,8 @@ def _failed(host: str, what: str, done: Completed) -> CommandFailed | SudoRefuse
     said = done.reason
     if said.startswith("sudo:"):
         return SudoRefused(
-            f"sudo on {host} refuses: {said}.",
-            "Allow the login user to run commands without a password there.",
+            f"sudo on {host} refused the command: {said}.",
+            "Give the login user passwordless sudo there.",
         )
     return CommandFailed(
         f"{what[0].upper()}{what[1:]}: {said}.", argv=done.argv, status=done.status, said=done.err()

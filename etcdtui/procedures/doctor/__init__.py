@@ -1,1 +1,1 @@
-"""Would the procedures work if they were needed now? Their checks, run ahead; nothing is changed."""
+"""Check in advance whether the procedures would work if they were needed now. Nothing is changed."""

@@ -1,4 +1,4 @@
-"""The login to the API, and its rights as the server reports them."""
+"""Check the login to the API, and its permissions as the server reports them."""
 
 from __future__ import annotations
 
@@ -21,9 +21,9 @@ Commands = tuple[tuple[str, ...], ...]
 
 def check_api(config: ClusterConfig, log_in: Callable[[], Api]) -> list[Result]:
     if config.kubeconfig is None:
-        sentence = "No kubeconfig: replace, recover and restore use the API."
+        sentence = "No kubeconfig: replace, recover and restore need the API."
         return [
-            Result(Topic.API, Code.NOT_CONFIGURED, sentence, "Name one in clusters.toml, or --kubeconfig.")
+            Result(Topic.API, Code.NOT_CONFIGURED, sentence, "Set one in clusters.toml, or use --kubeconfig.")
         ]
     answers: dict[Right, bool] = {}
 
@@ -41,15 +41,15 @@ def check_api(config: ClusterConfig, log_in: Callable[[], Api]) -> list[Result]:
 
 
 def judge_rights(config: ClusterConfig, namespace: str, may: Callable[[Right], bool]) -> list[Result]:
-    """``namespace``: the current one of the login."""
+    """Check that the login has the permissions for each feature. ``namespace`` is its current namespace."""
     needs: dict[str, Sequence[Right]] = {**TO_LOOK, **({} if config.read_only else TO_CHANGE)}
     if config.reach != "ssh":
         needs["status without SSH"] = list_exec_rights(etcd_pod.NAMESPACE)
         etcd = Right("get", "pods", namespace=etcd_pod.NAMESPACE)
         needs["diagnose without SSH"] = (etcd, replace(etcd, subresource="log"))
-        if not config.read_only:  # one namespace that takes a debug pod is enough
+        if not config.read_only:  # one namespace that allows a debug pod is enough
             choices = [
-                # The pod gets the image of etcd's, and is read until it runs.
+                # The debug pod uses the etcd pod's image, and is polled until it runs.
                 (*debug_pod.list_rights(each), etcd, replace(etcd, namespace=each))
                 for each in debug_pod.namespaces(namespace)
             ]
@@ -58,25 +58,26 @@ def judge_rights(config: ClusterConfig, namespace: str, may: Callable[[Right], b
     results = [_sum_up(lacking, _aim_login(config))]
     if config.read_only:
         results.append(
-            Result(Topic.RIGHTS, Code.NOT_CONFIGURED, "Read-only: no procedure changes it from here.")
+            Result(Topic.RIGHTS, Code.NOT_CONFIGURED, "Read-only: procedures cannot change the cluster.")
         )
     return results
 
 
 def _aim_login(config: ClusterConfig) -> Commands:
-    """Without the flag, oc would renew the login of its default kubeconfig."""
-    return (("oc", "login", *(("--kubeconfig", config.kubeconfig) if config.kubeconfig else ())),)
+    """Build the ``oc login`` command. Without --kubeconfig, oc would log in with its default kubeconfig."""
+    kubeconfig_flag = ("--kubeconfig", config.kubeconfig) if config.kubeconfig else ()
+    return (("oc", "login", *kubeconfig_flag),)
 
 
 def _sum_up(lacking: Mapping[str, Sequence[Right]], login: Commands) -> Result:
     missing = tuple(dict.fromkeys(str(right) for rights in lacking.values() for right in rights))
     if not missing:
-        return Result(Topic.RIGHTS, Code.OK, "The login has every right that is needed.")
+        return Result(Topic.RIGHTS, Code.OK, "The login has all required permissions.")
     return Result(
         Topic.RIGHTS,
         Code.RIGHT_MISSING,
-        f"The login lacks {counted(len(missing), 'right')}:",
-        "Ask an administrator for that, or log in as one:",
+        f"The login lacks {counted(len(missing), 'permission')}:",
+        "Ask an administrator for access, or log in as one:",
         login,
         missing,
         tuple(name for name, rights in lacking.items() if rights),
@@ -84,11 +85,12 @@ def _sum_up(lacking: Mapping[str, Sequence[Right]], login: Commands) -> Result:
 
 
 def _explain(error: EtcdTuiError, login: Commands) -> Result:
-    if isinstance(error, AuthFailed | Forbidden):  # only the anonymous user may not ask for their rights
+    # Only the anonymous user is forbidden to query its own permissions.
+    if isinstance(error, AuthFailed | Forbidden):
         code, sentence = Code.LOGIN_REFUSED, "The API does not accept the login."
     elif isinstance(error, ConfigError):
         code, sentence = Code.BAD_CONFIGURATION, "The kubeconfig cannot be used."
     else:
-        code, sentence = Code.UNREACHABLE, "The API cannot be asked."
+        code, sentence = Code.UNREACHABLE, "The API cannot be reached."
     cure, commands = ("Log in again:", login) if code is Code.LOGIN_REFUSED else (error.hint, ())
     return Result(Topic.API, code, sentence, cure, commands, (error.message,), blocked=(Topic.RIGHTS,))

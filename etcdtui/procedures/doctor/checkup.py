@@ -1,4 +1,4 @@
-"""Runs all checks side by side, each with a deadline."""
+"""Run all checks in parallel, each with a deadline."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ from etcdtui.procedures.doctor.backups import find_verdict, judge_backups
 from etcdtui.procedures.doctor.places import check_local, check_store
 from etcdtui.procedures.doctor.results import Code, Result, Topic, attribute, blame_api, merge
 
-FIRST_VIEW = 30.0  # seconds for hosts to be found and read, and for stores to be listed
-CHECK = 25.0  # seconds for a check after that
-MANIFESTS = 5.0  # seconds for the manifests on hosts to be read
+FIRST_VIEW = 30.0  # seconds to discover and read the hosts, and to list the stores
+CHECK = 25.0  # seconds for each check after that
+MANIFESTS = 5.0  # seconds to read the manifests on hosts
 _INCLUDED = {Topic.API: (Topic.RIGHTS,), Topic.SSH: (Topic.SUDO, *hosts.AS_ROOT), Topic.STORE: (Topic.KEY,)}
 
 
 class Task:
-    """A check in a thread that does not keep the program alive: a dead share blocks for good."""
+    """Runs a check in a daemon thread, because an unreachable network share can block forever."""
 
     def __init__(self, topic: Topic, check: Callable[[], list[Result]], seconds: float = CHECK) -> None:
         self._late = Result(
@@ -43,7 +43,7 @@ class Task:
     def _run(self, check: Callable[[], list[Result]]) -> None:
         try:
             self._future.set_result(check())
-        except Exception as error:  # a defect: raised again in ``wait``
+        except Exception as error:  # a bug; ``wait`` raises it again
             self._future.set_exception(error)
 
     def wait(self) -> list[Result]:
@@ -54,7 +54,11 @@ class Task:
 
 
 def check_all(cluster: Cluster, config: ClusterConfig, state: Path) -> tuple[Result, ...]:
-    """``cluster``: started, and read-only whatever ``config`` says. ``state``: the folder of the journal."""
+    """Run every check and return the merged results.
+
+    ``cluster`` must be started, and is read-only whatever ``config`` says. ``state_directory`` is where the
+    journal is kept.
+    """
     api = Task(Topic.API, partial(check_api, config, cluster.objects), FIRST_VIEW + CHECK)
     end = time.monotonic() + FIRST_VIEW
     if config.hosts or config.kubeconfig is not None:
@@ -69,14 +73,17 @@ def check_all(cluster: Cluster, config: ClusterConfig, state: Path) -> tuple[Res
     for name, task in stores.items():
         results += attribute(name, task.wait())
     if not stores:
-        sentence = "No store: backups leave the cluster only for this machine."
+        sentence = "No store: off the cluster, only this machine has backups."
         results.append(Result(Topic.STORE, Code.NOT_CONFIGURED, sentence))
     return merge(blame_api(results))
 
 
 def are_hosts_known(view: ClusterView) -> bool:
-    """Whether every host was read or failed. A timeout that the checks would take from the view, instead of
-    asking themselves, is tried again: the first command in a pod is slow on a busy cluster."""
+    """Return whether every host has been read or has failed.
+
+    A timeout is not final if the checks would take it from the view instead of querying the host themselves.
+    It is retried, because the first command in a pod is slow on a busy cluster.
+    """
     problems = [host.facts.problem for host in view.hosts if host.link.problem is None]
     if view.api.problem is None:
         problems += [host.link.problem for host in view.hosts if host.reach is Reach.API]
@@ -91,7 +98,8 @@ def _check_hosts(cluster: Cluster, config: ClusterConfig) -> list[Result]:
         return [hosts.explain_no_host(config, view)]
     tasks = {host.name: Task(Topic.SSH, partial(_check_host, cluster, view, host)) for host in current}
     found = {name: task.wait() for name, task in tasks.items()}
-    # Only tried, or not even that: with reach = "api", or where a node's address is this machine's.
+    # SSH may only have been tried speculatively. It is not tried at all with reach = "api", or if a node has
+    # this machine's address.
     only_tried = hosts.lacks_ssh(config, found) and any(found.values())
     without = {name: cluster.layout_of(name) for name, got in found.items() if only_tried or not got}
     results = [one for name, got in found.items() if name not in without for one in attribute(name, got)]
@@ -102,11 +110,11 @@ def _check_hosts(cluster: Cluster, config: ClusterConfig) -> list[Result]:
 
 
 def _check_host(cluster: Cluster, view: ClusterView, host: HostView) -> list[Result]:
-    """Nothing for a host that is not reached by SSH."""
+    """Check one host over SSH. Return no results if it is not reached by SSH."""
     try:
         way = cluster.runner(host.name)
-    except ConfigError as error:  # its settings gave no way to it
+    except ConfigError as error:  # its settings do not allow any transport
         problem = host.link.problem or error
         return [hosts.explain_login(ConfigError(problem.message, problem.hint))]
-    way.reconnect()  # an earlier failure may have been a passing one
+    way.reconnect()  # an earlier failure may have been temporary
     return hosts.check_host(view, host, way.layout, way.ssh) if way.ssh else []

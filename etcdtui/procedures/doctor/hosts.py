@@ -1,6 +1,6 @@
-"""One host: SSH, sudo, OpenShift's scripts, the job folder, room for a backup.
+"""Check one host: SSH, sudo, OpenShift's scripts, the job directory, and disk space for a backup.
 
-Each check stops at a failure that the later ones would only repeat.
+The checks stop at a failure that the later ones would only repeat.
 """
 
 from __future__ import annotations
@@ -58,20 +58,20 @@ def check_host(view: ClusterView, host: HostView, layout: Layout, ssh: Runner) -
 
 
 def explain_login(error: errors.EtcdTuiError) -> Result:
-    failed = Result(Topic.SSH, Code.UNREACHABLE, "Not reached.", error.hint, details=(error.message,))
+    failed = Result(Topic.SSH, Code.UNREACHABLE, "Unreachable.", error.hint, details=(error.message,))
     match error:
         case errors.HostKeyUnknown():
-            cure = "Compare the fingerprint and trust it; the dashboard asks:"
+            cure = "Open the dashboard to compare and trust the fingerprint:"
             failed = replace(failed, code=Code.HOST_KEY_UNKNOWN, sentence="The host key is unknown.")
             failed = replace(failed, cure=cure, commands=(("etcdtui",),), details=())
         case errors.HostKeyChanged():
             failed = replace(failed, code=Code.HOST_KEY_CHANGED, sentence="The host key is not accepted.")
         case errors.AuthFailed():
-            failed = replace(failed, code=Code.LOGIN_REFUSED, sentence="The login is refused.")
+            failed = replace(failed, code=Code.LOGIN_REFUSED, sentence="The login was refused.")
         case errors.ConnectionRefused():
-            failed = replace(failed, code=Code.CONNECTION_REFUSED, sentence="The connection is refused.")
+            failed = replace(failed, code=Code.CONNECTION_REFUSED, sentence="The connection was refused.")
             start = ("sudo", "systemctl", "start", "sshd")
-            failed = replace(failed, cure="Check the port, or on the console:", commands=(start,))
+            failed = replace(failed, cure="Check the port, or run on the console:", commands=(start,))
         case errors.ConfigError():
             failed = replace(failed, code=Code.BAD_CONFIGURATION, sentence="Its settings cannot be used.")
     return replace(failed, blocked=(Topic.SUDO, *AS_ROOT))
@@ -80,17 +80,17 @@ def explain_login(error: errors.EtcdTuiError) -> Result:
 def explain_no_host(config: ClusterConfig, view: ClusterView) -> Result:
     other = keeper(view)
     if config.kubeconfig is None:
-        code, cure = Code.BAD_CONFIGURATION, "Name hosts or a kubeconfig in clusters.toml."
+        code, cure = Code.BAD_CONFIGURATION, "Set hosts or a kubeconfig in clusters.toml."
     else:
-        code, cure = Code.NO_ANSWER, other.hint if other else "Name one: --ssh core@HOST"
+        code, cure = Code.NO_ANSWER, other.hint if other else "Specify one with --ssh core@HOST"
     return Result(Topic.SSH, code, "No host is known.", cure, blocked=(Topic.SUDO, *AS_ROOT))
 
 
 def explain_hostless(view: ClusterView) -> list[Result]:
-    """Members that no known host stands for: nothing was checked there, and no procedure reaches them."""
+    """Report the members that have no known host. They were not checked, and no procedure reaches them."""
     members = view.members.value.members if view.members.value else ()
     names = tuple(one.name for one in members if one.name and view.holds_name(one) and not view.host_of(one))
-    cure = "Add it to hosts in clusters.toml, under the name of its member."
+    cure = "Add its host to clusters.toml under the member's name."
     result = Result(Topic.SSH, Code.NO_ANSWER, "No host is known for this member.", cure, subjects=names)
     return [replace(result, blocked=(Topic.SUDO, *AS_ROOT))] if names else []
 
@@ -98,8 +98,8 @@ def explain_hostless(view: ClusterView) -> list[Result]:
 def _check_sudo(ssh: Runner, layout: Layout) -> Result:
     done = ssh.run((*layout.sudo, "true"), timeout=ASK)
     if done.ok:
-        return Result(Topic.SUDO, Code.OK, "Commands run as root.")
-    cure = script_failed(ssh.host, done.status, done.err()).hint or "Allow the login user sudo there."
+        return Result(Topic.SUDO, Code.OK, "Commands can be run as root.")
+    cure = script_failed(ssh.host, done.status, done.err()).hint or "Give the login user sudo there."
     return Result(Topic.SUDO, Code.SUDO_REFUSED, f"{done.reason}.", cure)
 
 
@@ -126,7 +126,7 @@ def judge_scripts(host: str, node: str, report: HostReport, missing: Sequence[st
         release = recognise(host, report.script, report.tools).does.way
     except errors.NotAllowed as error:
         return Result(
-            Topic.SCRIPTS, Code.SCRIPT_UNKNOWN, "cluster-restore.sh is of no known release.", error.hint
+            Topic.SCRIPTS, Code.SCRIPT_UNKNOWN, "cluster-restore.sh is from an unknown release.", error.hint
         )
     if reasons := unfit(report, node):
         return Result(
@@ -137,7 +137,7 @@ def judge_scripts(host: str, node: str, report: HostReport, missing: Sequence[st
             (("etcdtui", "diagnose"),),
             tuple(f"{host}: {reason}." for reason in reasons),
         )
-    return Result(Topic.SCRIPTS, Code.OK, f"Present, of OpenShift {release}.")
+    return Result(Topic.SCRIPTS, Code.OK, f"Present, from OpenShift {release}.")
 
 
 def check_jobs(ssh: Runner, layout: Layout) -> Result:
@@ -149,14 +149,14 @@ def check_jobs(ssh: Runner, layout: Layout) -> Result:
     parent = posixpath.dirname(folder)
     match done.out().split()[-1:]:
         case ["usable"]:
-            return Result(Topic.JOBS, Code.OK, "The job folder is usable.")
+            return Result(Topic.JOBS, Code.OK, "The job directory is usable.")
         case ["unwritable"]:
-            cure = "Make it writable, or set layout.jobs. Its mount, there:"
-            mount = ("findmnt", "-T", parent)  # silent about a folder that is missing
-            return Result(Topic.JOBS, Code.FOLDER_UNWRITABLE, f"{folder} cannot be written.", cure, (mount,))
+            cure = "Make it writable, or set layout.jobs. Check its mount:"
+            mount = ("findmnt", "-T", parent)  # findmnt prints nothing for a missing directory
+            return Result(Topic.JOBS, Code.FOLDER_UNWRITABLE, f"{folder} is not writable.", cure, (mount,))
         case ["full"]:
             usage = ("sudo", "du", "-hd2", parent)
-            cure = "Free space or inodes; start there with:"
+            cure = "Free some space or inodes. On the host, start with:"
             return Result(Topic.JOBS, Code.DISK_FULL, f"The disk of {folder} is full.", cure, (usage,))
     raise script_failed(ssh.host, done.status, done.err())
 
@@ -165,19 +165,19 @@ def _check_room(view: ClusterView, host: HostView, layout: Layout) -> Result:
     facts = host.facts.value
     if facts is None or (facts.backup_disk if facts.whole else facts.data_disk) is None:
         details = (host.facts.problem.message,) if host.facts.problem else ()
-        return Result(Topic.ROOM, Code.NO_ANSWER, "Free space is not known.", details=details)
+        return Result(Topic.ROOM, Code.NO_ANSWER, "Free space is unknown.", details=details)
     room = find_room(facts, host, layout, needed(view))
     if isinstance(room, Unfit):
-        cure = "Free space there. Old backups are listed by:"
+        cure = "Free some space there. To list old backups:"
         details = (f"{room.why[0].upper()}{room.why[1:]}.",)
         return Result(
-            Topic.ROOM, Code.DISK_FULL, "No room for a backup.", cure, (("etcdtui", "backups"),), details
+            Topic.ROOM, Code.DISK_FULL, "No space for a backup.", cure, (("etcdtui", "backups"),), details
         )
-    return Result(Topic.ROOM, Code.OK, "There is room for a backup.")
+    return Result(Topic.ROOM, Code.OK, "Enough space for a backup.")
 
 
 def lacks_ssh(config: ClusterConfig, found: Mapping[str, Sequence[Result]]) -> bool:
-    """Whether SSH was only tried on the off chance: nothing names it, and no host has a known key."""
+    """Return whether SSH was only tried speculatively: it is not configured, and no host has a known key."""
     named = config.hosts or config.reach == "ssh" or replace(config.ssh, user=None) != SshOptions()
     logins = [result for results in found.values() for result in results if result.topic is Topic.SSH]
     return not named and config.kubeconfig is not None and all(login.code in _NO_SSH for login in logins)
@@ -186,12 +186,12 @@ def lacks_ssh(config: ClusterConfig, found: Mapping[str, Sequence[Result]]) -> b
 def judge_without_ssh(
     view: ClusterView, layouts: Mapping[str, Layout], tried: Sequence[Result]
 ) -> list[Result]:
-    """Hosts that only the API leads to. ``tried``: what SSH gave, if it was tried."""
+    """Check the hosts that only the API reaches. ``ssh_results`` is empty if SSH was not tried."""
     results = [
         Result(
             Topic.SSH,
             Code.NOT_CONFIGURED,
-            "Not set up: a restore needs SSH, and so does an API outage.",
+            "Not set up. SSH is needed to restore, or if the API is down.",
             "Set it up as described in:",
             (("etcdtui", "help", "reach"),),
             next((result.details for result in tried), ()),
@@ -199,8 +199,8 @@ def judge_without_ssh(
         Result(
             Topic.SCRIPTS,
             Code.NEEDS_WRITE,
-            "Without SSH only a debug pod could look at them.",
-            "A backup tries pod, script and job folder:",
+            "Without SSH, checking them needs a debug pod.",
+            "A backup tests the pod, script and job directory:",
             (("etcdtui", "backup"),),
             blocked=(Topic.JOBS,),
         ),
@@ -214,9 +214,10 @@ def judge_without_ssh(
 def _judge_exec(view: ClusterView, host: HostView, layout: Layout) -> list[Result]:
     problem = host.link.problem
     if problem is None and host.link.at is not None:
-        return [Result(Topic.EXEC, Code.OK, "Commands run in the etcd pod."), _check_room(view, host, layout)]
+        exec_result = Result(Topic.EXEC, Code.OK, "Commands can be run in the etcd pod.")
+        return [exec_result, _check_room(view, host, layout)]
     if problem is None or view.api.problem is not None or problem.fault in ACCESS:
-        # A login or an API that fails has its own line.
+        # A failed login or API is reported by its own check.
         return [Result(Topic.EXEC, Code.NO_ANSWER, "The API ran no command there.", blocked=(Topic.ROOM,))]
-    sentence, details = "Not reached through the API.", (problem.message,)
+    sentence, details = "Unreachable through the API.", (problem.message,)
     return [Result(Topic.EXEC, Code.UNREACHABLE, sentence, problem.hint, (), details, blocked=(Topic.ROOM,))]

@@ -1,4 +1,4 @@
-"""Results of the doctor's checks. Pure. The values of the enums are public, and never change."""
+"""The results of the doctor's checks. The enum values are public and never change."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ class State(StrEnum):
 
 
 class Code(StrEnum):
-    """What a check found. Those of backups are the codes of the findings."""
+    """What a check found. The codes for backups are the same as those of the findings."""
 
     OK = "ok"
     NOT_CONFIGURED = "not-configured"
@@ -72,13 +72,18 @@ _STATES = {
     Code.NEEDS_WRITE: State.UNCHECKED,
     Code.NO_ANSWER: State.UNCHECKED,
 }
-SOUND, BROKEN, UNKNOWN = 0, 1, 3
+SOUND = 0
+BROKEN = 1
+UNKNOWN = 3
 
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """``subjects``: the hosts, stores or procedures that ``sentence`` is about. ``commands`` belong to the
-    ``cure``. ``blocked``: what could not be checked because of this."""
+    """The result of one check.
+
+    ``subjects`` are the hosts, stores or procedures that ``message`` is about. ``commands`` belong to the
+    ``remedy``. ``blocked`` lists the topics that could not be checked because of this result.
+    """
 
     topic: Topic
     code: Code
@@ -99,7 +104,7 @@ def attribute(subject: str, results: Iterable[Result]) -> list[Result]:
 
 
 def merge(results: Iterable[Result]) -> tuple[Result, ...]:
-    """In the order of topics; results that differ only in subject and details become one."""
+    """Merge results that differ only in their subjects and details, and sort them by topic."""
     merged: dict[Result, Result] = {}
     for result in results:
         kind = replace(result, subjects=(), details=())
@@ -110,7 +115,7 @@ def merge(results: Iterable[Result]) -> tuple[Result, ...]:
 
 
 def blame_api(results: Sequence[Result]) -> list[Result]:
-    """Where the API fails, its line names the checks of hosts that it alone would have led to."""
+    """If the API check failed, fold the host checks that depend only on the API into its result."""
     api = next((r for r in results if r.topic is Topic.API and r.state is State.FAILED), None)
     if api is None:
         return list(results)
@@ -125,6 +130,11 @@ def blame_api(results: Sequence[Result]) -> list[Result]:
 
 
 def choose_exit_code(results: Iterable[Result]) -> int:
-    """What only a write could show does not count: it would make every run end as unknown."""
+    """Return the exit code for these results.
+
+    Checks that would need a write are ignored. Otherwise every run would end as unknown.
+    """
     codes = {result.code for result in results}
-    return BROKEN if codes - _STATES.keys() else UNKNOWN if Code.NO_ANSWER in codes else SOUND
+    if codes - _STATES.keys():
+        return BROKEN
+    return UNKNOWN if Code.NO_ANSWER in codes else SOUND

@@ -1,1 +1,1 @@
-"""Runs a plan: checks, confirmations, jobs on hosts, locks, resume."""
+"""The engine that runs a plan: checks, confirmations, jobs on hosts, locks, and resuming."""

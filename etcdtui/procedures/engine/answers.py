@@ -1,4 +1,4 @@
-"""Thread-safe inbox for the user's answers; putting something in never blocks."""
+"""A thread-safe mailbox for the user's answers. Putting something in never blocks."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from etcdtui.procedures.engine.events import UserAnswer
 
 
 class Mailbox:
-    """Answers, and two requests that may come at any time: cancel and leave."""
+    """Holds the user's answers, and the requests to cancel or to leave, which may come at any time."""
 
     def __init__(self) -> None:
         self._changed = threading.Condition()
@@ -47,25 +47,25 @@ class Mailbox:
         return self._cancel
 
     def take_cancel(self) -> bool:
-        """Whether a cancel was requested since the last call."""
+        """Return whether a cancel was requested since the last call, and clear the request."""
         with self._changed:
             asked, self._cancel = self._cancel, False
             return asked
 
     def forget(self) -> None:
-        """Drop answers to earlier questions; called before a new one is asked."""
+        """Drop the answers to earlier questions. Call this before asking a new one."""
         with self._changed:
             self._answers.clear()
 
     def take(self, timeout: float | None) -> UserAnswer | None:
-        """The next answer; None after a request, a nudge, or ``timeout`` seconds."""
+        """Wait for the next answer. Return None after a request, a ``wake`` or ``timeout`` seconds."""
         with self._changed:
             if not self._answers and not self._cancel and not self._leave:
                 self._changed.wait(timeout)
             return self._answers.popleft() if self._answers else None
 
     def wait_for(self, done: threading.Event, timeout: float) -> None:
-        """Wait for ``done`` (whose setter nudges), for a request to leave, or for ``timeout``."""
+        """Wait for ``done``, a request to leave, or ``timeout``. Whoever sets ``done`` must call ``wake``."""
         end = time.monotonic() + timeout
         with self._changed:
             while not done.is_set() and not self._leave:

@@ -1,4 +1,4 @@
-"""Checks before and after a step, and the wait for its result."""
+"""Run the checks before and after a step, and wait for its goal to be reached."""
 
 from __future__ import annotations
 
@@ -31,13 +31,13 @@ READING = "Reading the state of the cluster"
 
 
 class RunContext:
-    """The cluster, with the output and facts of earlier steps of this run: the context of all checks."""
+    """The context of every check: the cluster, plus the output and facts of this run's earlier steps."""
 
     def __init__(self, world: ClusterAccess, history: RunHistory) -> None:
         self._world, self._history = world, history
 
     def __getattr__(self, name: str) -> Any:
-        return getattr(self._world, name)  # all that ``ClusterAccess`` declares
+        return getattr(self._world, name)  # everything that ``ClusterAccess`` declares
 
     def output_of(self, step: str) -> str:
         return self._history.of(step).said
@@ -56,22 +56,23 @@ class Checker:
 
     def __init__(self, session: RunSession, context: RunContext) -> None:
         self._session, self.context = session, context
-        self.found = CheckResult(True, "")  # combined result of the last prechecks that all passed
-        # the step for which all sources were queried last, and the time since
+        # combined result of the last prechecks, if they all passed
+        self.found = CheckResult(True, "")
+        # The step for which all sources were last polled, and the time since then.
         self._looked: tuple[str, Stopwatch] | None = None
 
     def already(self, step: Step) -> CheckResult | None:
-        """The result if the step's aim is already reached; None if not, or if it cannot be determined."""
+        """Return the result if the step's goal is known to be reached already, and None otherwise."""
         if step.already_done is None:
             return None
         self.look_again(step)
         self._looked = (step.key, Stopwatch())
-        verdict = self.check(step, step.already_done, "Checking if this is done already")
+        verdict = self.check(step, step.already_done, "Checking if this is already done")
         self._note(step, "done", verdict)
         return verdict if verdict.allowed else None
 
     def pass_over(self, step: Step) -> None:
-        """Raises NotNeeded if the earlier steps of this run leave nothing to do."""
+        """Raise NotNeeded if the earlier steps of this run have left nothing to do."""
         if step.skip_if is None:
             return
         verdict = self.check(step, step.skip_if, "Checking if this is needed")
@@ -80,7 +81,7 @@ class Checker:
             raise NotNeeded(verdict.reason)
 
     def more(self, step: Step) -> bool:
-        """Whether the step has to run once more, because more has come up."""
+        """Return whether the step has to run again because more work has come up."""
         if not isinstance(step.action, LocalWork) or step.action.repeat_if is None:
             return False
         verdict = self.check(step, step.action.repeat_if, "Checking for more")
@@ -88,16 +89,16 @@ class Checker:
         return verdict.allowed
 
     def gate(self, step: Step) -> Gate:
-        """The gate for the present state. Raises the errors of reading that state."""
+        """Return the step's gate for the current state. Errors from reading that state are passed on."""
         if step.ask is None:
             return step.gate
         ask = step.ask
         return self._session.during(step, lambda: ask(self.context), "Checking")
 
     def refusal(self, step: Step) -> CheckResult | None:
-        """Query everything and run the prechecks; returns the result of the first that refuses, or None.
+        """Poll all sources, run the prechecks, and return the first refusal, or None.
 
-        While a refusal passes by itself, all of them are repeated.
+        As long as a refusal is of the kind that clears by itself, all prechecks are repeated.
         """
         session, waited = self._session, Stopwatch()
         refusal = self._run_prechecks(step)
@@ -109,7 +110,10 @@ class Checker:
         return refusal
 
     def _run_prechecks(self, step: Step, waiting_for: str = "") -> CheckResult | None:
-        """``waiting_for``: the last refusal, which stays on the screen and is not recorded again."""
+        """Run the prechecks once. Return the first refusal, or None.
+
+        ``waiting_for`` is the previous refusal, which stays on the screen and is not recorded again.
+        """
         self.found = CheckResult(True, "")
         if not step.prechecks:
             return None
@@ -123,27 +127,32 @@ class Checker:
             if not verdict.allowed:
                 return verdict
             agreed.append(verdict)
-        for verdict in agreed if waiting_for else ():
-            self._note(step, "precheck", verdict)
+        if waiting_for:
+            for verdict in agreed:
+                self._note(step, "precheck", verdict)
         facts = {name: fact for verdict in agreed for name, fact in verdict.facts.items()}
         self.found = CheckResult(True, " ".join(verdict.reason for verdict in agreed), facts)
         return None
 
     def _just_looked(self, step: Step) -> bool:
-        """Whether all sources were queried a moment ago for ``already``, with no command or question since.
+        """Return whether ``check_already_done`` has just polled all sources, with no command or question
+        since.
 
-        Another query could take seconds for each host that is down. It counts
-        only once: a retry needs current data.
+        Polling again could take seconds for each host that is down. That poll can be reused only once,
+        because a retry needs current data.
         """
         looked, self._looked = self._looked, None
-        return looked is not None and looked[0] == step.key and looked[1].seconds <= self._session.pace.stale
+        if looked is None:
+            return False
+        step_key, stopwatch = looked
+        return step_key == step.key and stopwatch.seconds <= self._session.pace.stale
 
     def outdate(self) -> None:
-        """Query all sources before the next prechecks, because something may have changed since."""
+        """Make the next prechecks poll all sources again, because something may have changed."""
         self._looked = None
 
     def afterwards(self, step: Step) -> str:
-        """The state after a cancelled step, as a sentence."""
+        """Return a message about what a cancelled step left behind, or "" if the step has no such check."""
         if not isinstance(step.action, HostJob) or step.action.after_cancel is None:
             return ""
         verdict = self.check(step, step.action.after_cancel, "Checking what was left behind", cut=False)
@@ -151,7 +160,7 @@ class Checker:
         return verdict.reason
 
     def examine(self, step: Step, status: int, said: str) -> Failure | None:
-        """What the failed command left on the host; None if the step has no such check."""
+        """Find out what the failed command left on the host. Return None if the step has no such check."""
         if not isinstance(step.action, HostJob) or step.action.examine is None:
             return None
         look = step.action.examine
@@ -162,7 +171,10 @@ class Checker:
         return found
 
     def verify(self, step: Step) -> CheckResult | None:
-        """Wait for the step's aim; None if it has none. Raises a StepOutcome, LeftRunning, CancelAsked."""
+        """Wait until the step's goal is reached. Return None if it has no goal.
+
+        Raises a StepOutcome, LeftRunning or CancelRequested.
+        """
         if step.verify is None:
             return None
         return _Wait(self, self._session, step, step.verify).until_true()
@@ -170,15 +182,16 @@ class Checker:
     def look_again(self, step: Step, awaiting: str = READING) -> None:
         session = self._session
         timeout = session.pace.again
-        # at once, because the step's question can be read and answered from now on
+        # Report progress immediately, because the step's question can be read and answered from now on.
         session.progress(step, awaiting)
         try:
             session.during(step, lambda: self.context.look_again(timeout), awaiting)
         except EtcdTuiError as exc:
-            session.note("trouble", step, sentence=str(exc))  # the checks judge by the age of their data
+            # Carry on: the checks take the age of their data into account.
+            session.note("trouble", step, sentence=str(exc))
 
     def check(self, step: Step, check: Check, awaiting: str, *, cut: bool = True) -> CheckResult:
-        """The result of a check; an error counts as a refusal, with its own text."""
+        """Run a check and return its result. An error counts as a refusal, with the error's message."""
         try:
             return self._session.during(step, lambda: check(self.context), awaiting, cut=cut)
         except EtcdTuiError as exc:
@@ -190,7 +203,7 @@ class Checker:
 
 
 class _Wait:
-    """One verification, which keeps polling while the user is asked whether to continue waiting."""
+    """Waits for one step's goal, and keeps polling while the user is asked whether to continue waiting."""
 
     def __init__(self, checker: Checker, session: RunSession, step: Step, goal: Goal) -> None:
         self._checker, self._session, self._step, self._goal = checker, session, step, goal
@@ -222,7 +235,7 @@ class _Wait:
         self._patience_from = time.monotonic()
         if self._manual:
             self._state, self._choices = StepState.WAITING, choices_of(step)
-            words = f"{step.title}. etcdtui waits until that is done."
+            words = f"{step.title}. etcdtui is waiting for you to do that."
             self._session.offer(step, self._state, words, self._choices)
         else:
             self._state, self._choices = StepState.VERIFYING, ()
@@ -248,16 +261,15 @@ class _Wait:
             session.offer(step, self._state, self._impatient(waited), self._choices)
 
     def _impatient(self, waited: float) -> str:
-        ran = (
-            "The command ran, but after" if isinstance(self._step.action, HostCommand | HostJob) else "After"
-        )
+        has_command = isinstance(self._step.action, HostCommand | HostJob)
+        ran = "The command ran, but after" if has_command else "After"
         late = f"{ran} {age(waited)} the result is still missing"
         return f"{late}: {self._seen}{self._ways()}"
 
     def _ways(self) -> str:
-        """The usual duration, and the alternatives to waiting."""
+        """Describe the usual duration and the alternatives to waiting."""
         goal = self._goal
-        usual = f" Usually it takes up to {age(goal.usual_seconds)}." if goal.usual_seconds else ""
+        usual = f" It usually takes up to {age(goal.usual_seconds)}." if goal.usual_seconds else ""
         return f"{usual} {goal.alternatives}".rstrip()
 
     def _listen(self) -> None:
@@ -274,7 +286,7 @@ class _Wait:
                 continue
             ending = Ending.FAILED if step.action is None else Ending.STOPPED
             if self._manual and not session.history.touched:
-                ending = Ending.CANCELLED  # no command has run: there is nothing to resume
+                ending = Ending.CANCELLED  # no command has run, so there is nothing to resume
             turn(answer, ending, f"Stopped at “{step.title}”: {self._seen}")
             self._announce()
             return
@@ -283,4 +295,5 @@ class _Wait:
         if self._seen:
             return self._seen
         usual = f", usually within {age(self._goal.usual_seconds)}" if self._goal.usual_seconds else ""
-        return f"{'Waiting for you' if self._manual else 'Checking the result'}{usual}"
+        activity = "Waiting for you" if self._manual else "Checking the result"
+        return f"{activity}{usual}"

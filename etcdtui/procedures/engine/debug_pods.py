@@ -1,5 +1,7 @@
-"""Steps that open debug pods, put before the others of a procedure on hosts that only the API reaches. The
-pods are deleted when the procedure ends."""
+"""Steps that open debug pods on hosts that can only be reached through the API.
+
+They run before the other steps of a procedure. The pods are deleted when the procedure ends.
+"""
 
 from __future__ import annotations
 
@@ -15,13 +17,16 @@ from etcdtui.procedures.engine.changes import Change
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Procedure, Reporter, Step, StepContext
 
-REACH = "reach"  # fact of a step that opened a pod
+REACH = "reach"  # recorded by a step that opened a pod
 LOOK = 15.0  # seconds to wait for the host's state
 
 
 def opening(procedure: Procedure, view: ClusterView, hosts: Collection[str] | None = None) -> Procedure:
-    """``procedure`` with a step for each of ``hosts`` that currently needs a debug pod. Default: the hosts on
-    which its steps run; with locks also all others that answer, else a second operator might lock those."""
+    """Return ``procedure`` with a leading step for each of ``hosts`` that currently needs a debug pod.
+
+    By default these are the hosts on which its steps run. A procedure that takes locks also covers every
+    other reachable host, because a second user could otherwise lock those.
+    """
     if hosts is None:
         hosts = {step.host for step in procedure.steps} | (reached(view) if procedure.locks else frozenset())
     nodes = {host.name: node_for(host) for host in view.hosts if host.name in hosts}
@@ -29,39 +34,40 @@ def opening(procedure: Procedure, view: ClusterView, hosts: Collection[str] | No
 
 
 def node_for(host: HostView) -> str:
-    """The node whose debug pod reaches ``host``; empty if SSH does."""
+    """Return the node on which a debug pod for ``host`` would run, or "" if SSH reaches the host."""
     return "" if host.reach is Reach.SSH else host.node or host.name
 
 
 def opened(world: StepContext, host: str) -> bool:
-    """Whether this run has opened a debug pod on ``host``."""
+    """Return whether this run has opened a debug pod on ``host``."""
     return world.fact(f"open {host}", REACH) is not None
 
 
 def reached(view: ClusterView) -> frozenset[str]:
-    """The hosts that answer."""
     return frozenset(host.name for host in view.hosts if host.link.problem is None and host.link.at)
 
 
 def add_debug_pods(procedure: Procedure, nodes: Mapping[str, str]) -> Procedure:
-    """``procedure`` after a step for each of these hosts, with their nodes."""
+    """Return ``procedure`` with a leading debug pod step for each entry of ``nodes`` (host name to node
+    name).
+    """
     steps = (*(step(host, node) for host, node in nodes.items()), *procedure.steps)
     return replace(procedure, steps=steps, debug_pods=nodes)
 
 
 def step(host: str, node: str) -> Step:
-    """Opens a debug pod on ``host``, whose node is called ``node``."""
+    """Make the step that opens a debug pod on ``host``, whose node is called ``node``."""
     return Step(
         key=f"open {host}",
-        title=f"Make a debug pod on {host}",
-        why=f"{host} is reached through the API alone. A privileged pod, as this command makes one, has the "
-        "host's files; its image is that of etcd's own pod there. It is removed at the end, and ends by "
-        "itself if etcdtui vanishes.",
+        title=f"Start a debug pod on {host}",
+        why=f"{host} is reachable only through the API. A privileged pod, like the one this command creates, "
+        "gives access to the host's files. It uses the image of the etcd pod there. It is removed at the "
+        "end, and exits by itself if etcdtui dies.",
         action=LocalWork(_opened(host), argv=typed(node), transient=True),
         host=host,
-        cancel="Stops before anything else runs; the pod is removed.",
+        cancel="Nothing else runs, and the pod is removed.",
         skippable=False,
-        changes=(Change("a debug pod runs there until the end", host=host),),
+        changes=(Change("a debug pod runs there until the run ends", host=host),),
     )
 
 

@@ -1,6 +1,6 @@
-"""Decorators for functions that a plan binds to its decisions, and the engine calls with the cluster.
+"""Decorators for functions that get their arguments from a plan and their context later, from the engine.
 
-``prechecks=(right_host(master),)`` later runs ``right_host(world, master)``.
+For example, ``prechecks=(check_host(node),)`` later runs ``check_host(context, node)``.
 """
 
 from __future__ import annotations
@@ -18,25 +18,39 @@ T = TypeVar("T")
 
 
 def deferred(function: Callable[Concatenate[StepContext, P], T]) -> Callable[P, Callable[[StepContext], T]]:
-    """For checks and gates."""
-    return lambda *bound, **named: lambda world: function(world, *bound, **named)
+    """Decorate a check or a gate factory, so that calling it binds every argument except the context."""
+
+    def bind(*bound: P.args, **named: P.kwargs) -> Callable[[StepContext], T]:
+        return lambda world: function(world, *bound, **named)
+
+    return bind
 
 
 def deferred_work(
     function: Callable[Concatenate[StepContext, Reporter, P], CheckResult],
 ) -> Callable[P, Work]:
-    """For local work, which also reports its progress."""
-    return lambda *bound, **named: lambda world, report: function(world, report, *bound, **named)
+    """Decorate local work like ``deferred``. The engine also passes it a reporter for its progress."""
+
+    def bind(*bound: P.args, **named: P.kwargs) -> Work:
+        return lambda world, report: function(world, report, *bound, **named)
+
+    return bind
 
 
 def precheck(
     code: Refusal,
 ) -> Callable[[Callable[Concatenate[StepContext, P], CheckResult]], Callable[P, Check]]:
-    """As ``deferred``, for a check whose refusals have ``code`` unless they name their own."""
+    """Decorate a check like ``deferred``, and give its refusals ``code`` unless they have their own."""
 
     def add_code(result: CheckResult) -> CheckResult:
-        return (
-            result if result.allowed or result.code is not Refusal.UNSPECIFIED else replace(result, code=code)
-        )
+        if result.allowed or result.code is not Refusal.UNSPECIFIED:
+            return result
+        return replace(result, code=code)
 
-    return lambda function: lambda *bound, **named: lambda world: add_code(function(world, *bound, **named))
+    def decorate(function: Callable[Concatenate[StepContext, P], CheckResult]) -> Callable[P, Check]:
+        def bind(*bound: P.args, **named: P.kwargs) -> Check:
+            return lambda world: add_code(function(world, *bound, **named))
+
+        return bind
+
+    return decorate

@@ -1,6 +1,6 @@
-"""Runs a procedure step by step, with a journal entry before each action and questions to the user.
+"""Run a procedure step by step, writing a journal entry before each action and prompting the user.
 
-An interrupted run continues where its record ends; only a repeatable command may run twice.
+An interrupted run continues where its record ends. Only a repeatable command may run twice.
 """
 
 from __future__ import annotations
@@ -54,14 +54,15 @@ from etcdtui.text import clean, counted, listed
 
 __all__ = ["Engine", "Intervals", "Jobs"]
 
-TIDY = 5.0  # seconds for deleting the record of an ended job from its host
-FINAL = {Refusal.DATABASE_FULL, Refusal.ALL_REFUSED}  # no retry can pass: the run ends, for a new plan
+TIDY = 5.0  # seconds to delete the record of a finished job from its host
+# No retry can get past these refusals, so the run ends and a new plan is needed.
+FINAL = {Refusal.DATABASE_FULL, Refusal.ALL_REFUSED}
 
 log = logging.getLogger(__name__)
 
 
 class Engine:
-    """One run of one procedure. ``run`` blocks; the other methods are for other threads and never block."""
+    """One run of one procedure. ``run`` blocks. The other methods are for other threads and never block."""
 
     def __init__(
         self,
@@ -79,19 +80,22 @@ class Engine:
         self._mail = Mailbox()
 
     def answer(self, answer: UserAnswer) -> None:
-        """Pass on the user's answer. An unexpected one is dropped."""
+        """Pass on the user's answer. An unexpected answer is dropped."""
         self._mail.put(answer)
 
     def cancel(self) -> None:
-        """Request a cancellation. For a running job the user is asked first: STOP ends it, WAIT does not."""
+        """Request a cancellation.
+
+        If a job is running, the user is asked first: STOP ends it, and WAIT lets it continue.
+        """
         self._mail.cancel()
 
     def leave(self) -> None:
-        """Stop following at once and leave commands on hosts running; the run can be resumed."""
+        """Stop following the run immediately. Commands on hosts keep running, and the run can be resumed."""
         self._mail.leave()
 
     def run(self) -> Finished:
-        """Run to the end, from the start or from where the record ends. Raises nothing."""
+        """Run the procedure to its end, starting where its record ends if it has one. Never raises."""
         procedure, now = self._procedure, self._world.now
         try:
             if procedure.writes and self._world.view().read_only:
@@ -116,7 +120,7 @@ class Engine:
         try:
             self._emit(finished)
         except Exception:
-            log.exception("the end cannot be shown")
+            log.exception("cannot report the end of the run")
         return finished
 
 
@@ -127,7 +131,7 @@ def _host_jobs() -> Jobs:
 
 
 class _StepSequence:
-    """The steps of one run, in order."""
+    """Runs the steps of one run in order."""
 
     def __init__(
         self, procedure: Procedure, world: ClusterAccess, session: RunSession, jobs: Jobs, journal: Journal
@@ -138,13 +142,14 @@ class _StepSequence:
         self._locks = Locks(procedure, world, session, journal)
         self._executor = Executor(procedure.id, session, jobs, self._checker.context)
         self._step: Step | None = None
-        self._worked = CheckResult(True, "")  # result of the last WORK
+        self._worked = CheckResult(True, "")  # result of the last LocalWork
 
     def finish(self) -> Finished:
-        return self._locks.release(self._with_changes(self._to_its_end()))
+        finished = self._with_changes(self._to_its_end())
+        return self._locks.release(finished)
 
     def _with_changes(self, finished: Finished) -> Finished:
-        """Add the changes made so far to an early end."""
+        """If the run ended early, append a description of the changes made so far to its message."""
         told, history = self._procedure.changed, self._session.history
         if told is None or not history.touched or finished.ending is Ending.DONE:
             return finished
@@ -169,11 +174,12 @@ class _StepSequence:
             with suppress(JournalError):
                 self._session.note("error", self._step, traceback=traceback.format_exc())
             return self._broken(
-                f"etcdtui itself failed, which is a defect of it: {type(exc).__name__}: {clean(str(exc))}. "
-                "The journal of this run holds the details."
+                f"Internal error in etcdtui: {type(exc).__name__}: {clean(str(exc))}. "
+                "This is a bug. The details are in the journal of this run."
             )
 
     def _all(self) -> str:
+        """Run the remaining steps, and return the message of the last completed step that has one."""
         sentence = ""
         for step in self._procedure.steps:
             self._step = step
@@ -188,13 +194,14 @@ class _StepSequence:
         return sentence
 
     def _conclude(self, sentence: str) -> Finished:
-        """The end after the last step. Skipped steps come first, because that step knows nothing of them."""
+        """Build the result of a run that reached its end.
+
+        Skipped steps are named first, because the last step's message does not know about them.
+        """
         procedure = self._procedure
         facts = self._session.history.of(procedure.steps[-1].key).facts
-        left, next_steps = (
-            str(facts.get(LEFT) or procedure.left),
-            tuple(map(str, facts.get(NEXT_STEPS) or ())),
-        )
+        left = str(facts.get(LEFT) or procedure.left)
+        next_steps = tuple(map(str, facts.get(NEXT_STEPS) or ()))
         skipped = [f"“{s.title}”" for s in procedure.steps if self._checker.context.fact(s.key, "skipped")]
         if skipped:
             sentence = f"Not done: {listed(skipped)}. {sentence}".strip()
@@ -202,6 +209,7 @@ class _StepSequence:
         return Finished(Ending.DONE, sentence or f"{procedure.title}: done.", left, next_steps)
 
     def _complete(self, step: Step) -> None:
+        """Attempt a step until it is done or skipped, and record its final state."""
         past = self._session.history.of(step.key)
         self._session.begin()
         while True:
@@ -222,7 +230,7 @@ class _StepSequence:
                 return
 
     def _once(self, step: Step, past: StepHistory) -> CheckResult:
-        """One attempt at a step. Returns its result or raises a StepOutcome."""
+        """Make one attempt at a step. Return its result, or raise a StepOutcome."""
         if not past.announced:
             self._session.go_on()
             self._checker.pass_over(step)
@@ -251,14 +259,15 @@ class _StepSequence:
 
     def _already(self, step: Step, past: StepHistory) -> CheckResult | None:
         if past.announced and isinstance(step.action, HostJob | LocalWork):
-            return None  # a job knows its own state, and repeatable work finds what it has already done
+            # A job tracks its own state, and local work detects what it has already done.
+            return None
         already = self._checker.already(step)
         repeatable = isinstance(step.action, HostCommand) and step.action.repeatable
         if already is None and past.announced and step.already_done is None and not repeatable:
             stuck(
                 self._session,
                 step,
-                f"“{step.title}” was about to run on {step.host} when etcdtui ended. Check if it ran, "
+                f"“{step.title}” was about to run on {step.host} when etcdtui exited. Check whether it ran, "
                 "then retry or skip the step.",
             )
         if already is not None and not past.begun:
@@ -284,10 +293,11 @@ class _StepSequence:
                 self._worked = self._executor.work(step, work, partial(self._refuse, step, past))
         return None
 
-    # -- before
+    # -- Before a step
 
     def _refuse(self, step: Step, past: StepHistory) -> None:
-        # Locked first: until then another run may change what is checked.
+        # Lock first, because until then another run could change what is being checked.
+        """Take the locks and run the prechecks. On a refusal, raise Retry or EndRun."""
         if self._locks.hold(step):
             self._checker.outdate()
         refusal = self._checker.refusal(step)
@@ -295,7 +305,7 @@ class _StepSequence:
             return
         reason, code = refusal.reason, refusal.code
         if isinstance(step.action, HostJob) and past.announced and self._executor.began(step, past):
-            raise Retry  # the job had started after all; the precheck failed because of it
+            raise Retry  # the job did start, and that is why the precheck failed
         touched = self._session.history.touched
         if not touched or code in FINAL:
             self._session.change(step, StepState.FAILED, reason)
@@ -306,15 +316,15 @@ class _StepSequence:
         raise EndRun(Ending.STOPPED, f"Stopped before “{step.title}”: {reason}", code)
 
     def _gate(self, step: Step) -> float:
-        """Wait for the user's confirmation; returns how many seconds it took."""
+        """Wait for the user's confirmation, and return how many seconds that took."""
         waited = Stopwatch()
         try:
             gate = self._checker.gate(step)
-        except EtcdTuiError as exc:  # of reading the present state
+        except EtcdTuiError as exc:  # the current state could not be read
             stuck(self._session, step, str(exc))
         if gate.kind is GateKind.NONE:
             return waited.seconds
-        choices = (Choice.GO, *((Choice.NO,) if gate.optional else ()), Choice.STOP)
+        choices = (Choice.GO, Choice.NO, Choice.STOP) if gate.optional else (Choice.GO, Choice.STOP)
         phrase = gate.kind is GateKind.PHRASE
         words = gate.prompt or f"{step.title}?"
         while True:
@@ -325,21 +335,21 @@ class _StepSequence:
                 raise Declined
             if not phrase or answer.text.strip() == gate.phrase:
                 return waited.seconds
-            typed = f"“{clean(answer.text.strip(), 60)}”" if answer.text.strip() else "Nothing"
-            words = f"{typed} was typed, not “{gate.phrase}”: nothing has run. {gate.prompt}"
+            typed = f"“{clean(answer.text.strip(), 60)}”" if answer.text.strip() else "nothing"
+            words = f"You typed {typed}, not “{gate.phrase}”. Nothing has run. {gate.prompt}"
 
     def _stop_before(self, step: Step) -> EndRun:
         if self._session.history.touched:
             return EndRun(
-                Ending.STOPPED, f"Stopped before “{step.title}”. {WriteKey.RESUME} continues there."
+                Ending.STOPPED, f"Stopped before “{step.title}”. {WriteKey.RESUME} continues from there."
             )
         self._session.change(step, StepState.CANCELLED, "Stopped before it ran.")
         return EndRun(Ending.CANCELLED, f"Stopped before “{step.title}”. Nothing has run.")
 
-    # -- ends
+    # -- Ending a run
 
     def _tidy(self) -> None:
-        """Delete the records of ended jobs from their hosts; the journal has them."""
+        """Delete the records of finished jobs from their hosts. The journal has their results."""
         if self._world.view().read_only:
             return
         step = self._procedure.steps[-1]
@@ -359,7 +369,7 @@ class _StepSequence:
                 f"{WriteKey.RESUME} checks what it did.",
             )
         left = self._checker.afterwards(step)
-        sentence = f"Stopped: the command on {step.host} was ended. {left}".strip()
+        sentence = f"Stopped: the command on {step.host} was terminated. {left}".strip()
         self._session.change(step, StepState.CANCELLED, sentence)
         if any(change.to_undo for change in self._procedure.changes_in(self._session.history)):
             raise EndRun(Ending.STOPPED, f"{sentence} {WriteKey.RESUME} offers to run it again.")
@@ -368,15 +378,15 @@ class _StepSequence:
     def _cancelled_between(self) -> Finished:
         if not self._session.history.touched:
             return Finished(Ending.CANCELLED, "Stopped. Nothing has run.")
-        return Finished(Ending.STOPPED, f"Stopped. What is done stays as it is. {self._where()}".strip())
+        return Finished(Ending.STOPPED, f"Stopped. Completed steps are not undone. {self._where()}".strip())
 
     def _left(self) -> Finished:
         if self._at_work:
             return Finished(
                 Ending.STOPPED,
-                f"The command on {self._at_work} keeps running there. {WriteKey.RESUME} shows how it ends.",
+                f"The command on {self._at_work} is still running. {WriteKey.RESUME} shows how it ends.",
             )
-        return Finished(Ending.STOPPED, f"Left. {self._where()}".strip())
+        return Finished(Ending.STOPPED, f"Left the run. {self._where()}".strip())
 
     def _broken(self, sentence: str) -> Finished:
         step = self._step
@@ -387,12 +397,14 @@ class _StepSequence:
 
     @property
     def _failed(self) -> Ending:
-        """Ending after an error. While its command may still run, it can be resumed and keeps its lock."""
+        """The ending after an error. While a command may still be running, the run stays resumable and
+        locked.
+        """
         return Ending.STOPPED if self._at_work else Ending.FAILED
 
     @property
     def _at_work(self) -> str:
-        """The host on which the present step's command may still run, or empty."""
+        """The host on which the current step's command may still be running, or ""."""
         step = self._step
         if step is None or not isinstance(step.action, HostJob):
             return ""
@@ -402,5 +414,5 @@ class _StepSequence:
     def _where(self) -> str:
         if self._step is None:
             return ""
-        runs = f" Its command may still run on {self._at_work}." if self._at_work else ""
+        runs = f" Its command may still be running on {self._at_work}." if self._at_work else ""
         return f"It stopped at “{self._step.title}”.{runs}"

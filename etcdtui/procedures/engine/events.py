@@ -1,4 +1,4 @@
-"""What a run tells its screen or console, and the answer that comes back."""
+"""The events that a run sends to its screen or console, and the answer that comes back."""
 
 from __future__ import annotations
 
@@ -11,7 +11,9 @@ from etcdtui.refusals import Refusal
 
 @dataclass(frozen=True, slots=True)
 class UserAnswer:
-    """``step`` is the step that asked, so that a second key press never answers the next question."""
+    """The user's answer. ``step`` names the step that asked, so a second key press cannot answer the next
+    one.
+    """
 
     choice: Choice
     text: str = ""
@@ -20,10 +22,13 @@ class UserAnswer:
 
 @dataclass(frozen=True, slots=True)
 class StepChanged:
-    """A step changed state; ``sentence`` gives the reason or the result. ``gate`` is its question, made for
-    the present state. ``needless``: it was skipped because nothing was left to do; ``declined``: because the
-    user said no. ``warning``: what in a done step's result must not be overlooked. ``found_done``: it
-    counts as done, but this run did nothing for it."""
+    """A step has changed its state.
+
+    ``message`` gives the reason or the result. ``gate`` is the step's question for the current state.
+    ``not_needed`` means that it was skipped because nothing was left to do, and ``declined`` that it was
+    skipped because the user said no. ``warning`` is the part of a completed step's result that must not be
+    overlooked. ``already_done`` means that it counts as done although this run did nothing for it.
+    """
 
     step: str
     state: StepState
@@ -38,7 +43,7 @@ class StepChanged:
 
 @dataclass(frozen=True, slots=True)
 class Output:
-    """Output of a command. Foreign text: to be cleaned before it is shown."""
+    """Output of a command. It is untrusted text and must be sanitised before it is shown."""
 
     step: str
     text: str
@@ -47,9 +52,9 @@ class Output:
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """Progress of a step: seconds since its start, bytes measured, and what it waits for, in words.
+    """The progress of a step: the seconds since it started, the bytes so far, and what it is waiting for.
 
-    ``total`` in bytes, ``rate`` in bytes per second and ``left`` in seconds, if known.
+    ``total`` is in bytes and ``rate`` in bytes per second. They and ``seconds_left`` are None if unknown.
     """
 
     step: str
@@ -59,19 +64,22 @@ class Progress:
     total: int | None = None
     rate: float | None = None
     left: float | None = None
-    note: str = ""  # why a transfer does not move
+    note: str = ""  # why a transfer is stalled
 
 
 @dataclass(frozen=True, slots=True)
 class Finished:
-    """The end of the run, with its final sentence. ``left`` is what remains incomplete even when done,
-    ``next_steps`` are instructions for the human, in order."""
+    """The end of a run, with its final message.
+
+    ``incomplete`` says what is still missing even though the run is done. ``next_steps`` are instructions for
+    the user, in order.
+    """
 
     ending: Ending
     sentence: str
     left: str = ""
     next_steps: tuple[str, ...] = ()
-    code: Refusal | None = None  # of a refusal
+    code: Refusal | None = None  # set for a refusal
 
     @property
     def word(self) -> str:

@@ -1,4 +1,4 @@
-"""Executes a step, with journal entries: a command, a background job, or local work."""
+"""Execute a step's action and record it in the journal: a command, a background job, or local work."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ from etcdtui.procedures.states import StepState
 
 
 class Executor:
-    """For one run. After a failure the user is asked, and the answer raises a StepOutcome."""
+    """Executes the actions of one run.
+
+    After a failure it asks the user what to do, and raises the StepOutcome for their answer.
+    """
 
     def __init__(self, procedure_id: str, session: RunSession, jobs: Jobs, context: RunContext) -> None:
         self._procedure_id, self._session, self._jobs, self._context = procedure_id, session, jobs, context
@@ -37,11 +40,12 @@ class Executor:
                 f"Waiting for the command on {step.host}",
                 cut=False,
             )
-        except (KubeletSilent, PodMissing) as exc:  # it did not start
+        except (KubeletSilent, PodMissing) as exc:  # the command did not start
             stuck(session, step, str(exc))
         except Unreachable as exc:
-            said = exc.message if isinstance(exc, Dropped) else exc  # its hint would say the same
-            unsure(session, step, f"{said} Whether the command ran there is unknown.")
+            # its hint would repeat the next sentence
+            said = exc.message if isinstance(exc, Dropped) else exc
+            unsure(session, step, f"{said} The command may or may not have run.")
         except EtcdTuiError as exc:
             stuck(session, step, str(exc))
         session.output(step, done.out(), stderr=False)
@@ -50,8 +54,10 @@ class Executor:
         return Ended(done.status, done.out() + done.err())
 
     def work(self, step: Step, work: Work, check_again: Callable[[], None]) -> CheckResult:
-        """Do a piece of local work; returns its result. After an outage ``check_again`` repeats the checks,
-        then the work starts again."""
+        """Run local work and return its result.
+
+        After an outage, ``repeat_prechecks`` is called and the work starts again.
+        """
         session = self._session
         session.begin()
         session.change(step, StepState.RUNNING)
@@ -69,7 +75,10 @@ class Executor:
             return verdict
 
     def job(self, step: Step, past: StepHistory, check_again: Callable[[], None]) -> Ended:
-        """Start a background job and follow it to its end. ``check_again`` repeats the checks before it."""
+        """Start a background job and follow it to its end.
+
+        ``repeat_prechecks`` is called before the start if the host was slow to answer.
+        """
         follower = self._follower(step, past)
         self._session.change(step, StepState.RUNNING)
         try:
@@ -81,7 +90,7 @@ class Executor:
             return self._stuck(step, follower, exc)
 
     def pick_up(self, step: Step, past: StepHistory) -> Ended | None:
-        """Continue with the job of an interrupted run; None if it never started."""
+        """Continue following the job of an interrupted run. Return None if it never started."""
         session, follower = self._session, self._follower(step, past)
         session.change(step, StepState.RUNNING, f"Looking for the command on {step.host}.")
         try:
@@ -90,9 +99,7 @@ class Executor:
                 return None
             if not past.confirmed:
                 session.note("started", step)
-            session.tell(
-                StepChanged(step.key, StepState.RUNNING, f"Its command on {step.host} was found again.")
-            )
+            session.tell(StepChanged(step.key, StepState.RUNNING, f"Found its command on {step.host} again."))
             if past.cancelling:
                 return follower.cancel_again()
             return follower.to_the_end(state)
@@ -102,16 +109,19 @@ class Executor:
             return self._stuck(step, follower, exc)
 
     def _stuck(self, step: Step, follower: Follower, exc: Lost | EtcdTuiError) -> Ended:
-        """A vanished job is examined like a failed one, if the step supports that."""
+        """Ask the user what to do about an error while following a job.
+
+        A vanished job is instead diagnosed like a failed one, if the step supports that.
+        """
         if isinstance(exc, Lost):
             if exc.begun and follower.examines:
                 return follower.gone()
         elif self._session.history.of(step.key).confirmed:
-            unsure(self._session, step, f"{exc} Its command may still run on {step.host}.")
+            unsure(self._session, step, f"{exc} Its command may still be running on {step.host}.")
         stuck(self._session, step, str(exc))
 
     def began(self, step: Step, past: StepHistory) -> bool:
-        """Whether the step's job exists on its host now."""
+        """Return whether the step's job exists on its host now."""
         try:
             return self._follower(step, past).found().state != "absent"
         except (Lost, EtcdTuiError):

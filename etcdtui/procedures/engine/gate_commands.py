@@ -1,4 +1,4 @@
-"""What runs once a gate is confirmed, for a step that only asks. Pure."""
+"""Work out which steps run once a gate is confirmed. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -9,8 +9,11 @@ from etcdtui.procedures.states import GateKind
 
 
 def list_confirmed_steps(procedure: Procedure, step: Step) -> tuple[Step, ...]:
-    """The steps that an answer at the gate of ``step`` starts: the step itself, or, if it has no action,
-    those that run a command or change something before the next gate."""
+    """List the steps that confirming the gate of ``step`` starts.
+
+    That is the step itself. If it has no action, it is the steps before the next gate that run a command or
+    change something.
+    """
     if step.action is not None:
         return (step,)
     keys = [planned.key for planned in procedure.steps]

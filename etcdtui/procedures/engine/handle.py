@@ -1,4 +1,4 @@
-"""A procedure that runs in a thread of its own."""
+"""A handle on a procedure that runs in its own thread."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from etcdtui.procedures.engine.procedure import ClusterAccess
 
 
 class Handle:
-    """Starts the procedure; answers and cancels it."""
+    """Starts the procedure, and passes answers and requests on to it."""
 
     def __init__(self, engine: Engine, world: ClusterAccess) -> None:
         self._engine, self._world = engine, world
@@ -21,7 +21,7 @@ class Handle:
 
     def _run(self) -> None:
         self._engine.run()
-        # remaining debug pods end by themselves, and the next start deletes them
+        # If this fails, the remaining debug pods exit by themselves, and the next start deletes them.
         with suppress(EtcdTuiError):
             self._world.shut_hosts()
 
@@ -36,9 +36,9 @@ class Handle:
         self._engine.cancel()
 
     def leave(self) -> None:
-        """Stop following; commands on hosts keep running."""
+        """Stop following the run. Commands on hosts keep running."""
         self._engine.leave()
 
     def wait(self, timeout: float) -> None:
-        """Wait for the end, including the deletion of debug pods, at most ``timeout`` seconds."""
+        """Wait at most ``timeout`` seconds for the run to end and its debug pods to be deleted."""
         self._thread.join(timeout)

@@ -1,4 +1,4 @@
-"""State of each step, reconstructed from the journal; a resumed run continues from it."""
+"""The state of each step, reconstructed from the journal. A resumed run continues from it."""
 
 from __future__ import annotations
 
@@ -13,10 +13,14 @@ from etcdtui.procedures.states import StepState
 
 @dataclass(slots=True)
 class StepHistory:
-    """One step. ``announced``: its command was recorded before it ran; ``confirmed``: its job exists."""
+    """The recorded state of one step.
+
+    ``announced`` means that its command was recorded, which happens before it runs. ``job_started`` means
+    that its job is known to exist on the host.
+    """
 
     state: StepState | None = None
-    sentence: str = ""  # for people; code uses the facts
+    sentence: str = ""  # for people; code reads the facts instead
     facts: Mapping[str, Any] = field(default_factory=dict)
     attempt: int = 1
     announced: bool = False
@@ -24,10 +28,10 @@ class StepHistory:
     cancelling: bool = False
     status: int | None = None
     said: str = ""
-    statuses: list[int] = field(default_factory=list)  # exit codes of all attempts that ended
+    statuses: list[int] = field(default_factory=list)  # exit codes of all finished attempts
     printed: str = ""  # output of all attempts
     baseline: int = 0  # bytes measured before the command started
-    passing: bool = False  # its work ends with the run: a debug pod
+    passing: bool = False  # its effect ends with the run, as a debug pod does
 
     @property
     def settled(self) -> bool:
@@ -50,12 +54,12 @@ class StepHistory:
 
     @property
     def paths(self) -> Sequence[str]:
-        """Where the step has moved files, according to its facts."""
+        """The paths to which the step has moved files, according to its facts."""
         found = self.facts.get("paths")
         return found if isinstance(found, list) else ()
 
     def again(self, attempt: int) -> None:
-        """Reset for the next attempt, which is a new command."""
+        """Reset the state for the next attempt, which runs a new command."""
         self.attempt = attempt
         self.announced = self.confirmed = self.cancelling = False
         self.status = None
@@ -63,10 +67,11 @@ class StepHistory:
 
 @dataclass(slots=True)
 class RunHistory:
-    """All steps of a run."""
+    """The recorded state of all steps of a run."""
 
     steps: dict[str, StepHistory] = field(default_factory=dict)
-    locked: set[str] = field(default_factory=set)  # hosts with a lock of this run, or an attempt at one
+    # hosts that this run has locked or tried to lock
+    locked: set[str] = field(default_factory=set)
 
     def of(self, key: str) -> StepHistory:
         return self.steps.setdefault(key, StepHistory())
@@ -77,11 +82,12 @@ class RunHistory:
         return any(past.begun and not past.passing for past in self.steps.values())
 
     def fold(self, entry: Entry) -> None:
-        """Apply one more journal line."""
+        """Update the history with one more journal entry."""
         if entry.kind == "lock" and isinstance(entry.facts.get("hosts"), list):
             self.locked |= set(map(str, entry.facts["hosts"]))
         if entry.kind == "resumed":
-            for past in self.steps.values():  # else a cancellation that is complete would end this run, too
+            # Forget cancellations that have completed. They would otherwise end the resumed run too.
+            for past in self.steps.values():
                 past.cancelling = past.cancelling and past.status is None
         if not entry.step:
             return
@@ -97,7 +103,8 @@ class RunHistory:
                 baseline = entry.facts.get("baseline")
                 past.baseline = baseline if isinstance(baseline, int) else 0
             case "work":
-                past.announced, past.passing = True, entry.facts.get("passing") is True
+                past.announced = True
+                past.passing = entry.facts.get("passing") is True
             case "started":
                 past.confirmed = True
             case "cancelling":
@@ -114,7 +121,7 @@ class RunHistory:
 
 
 def facts_of(entry: Entry) -> Mapping[str, Any]:
-    """The facts of a step. Older records have none; they are parsed from the sentence."""
+    """Return the facts of a step. Older records have none, so they are parsed from the entry's message."""
     facts = entry.facts.get("facts")
     if isinstance(facts, dict):
         return facts

@@ -1,4 +1,4 @@
-"""Cleanup of job records on hosts, once the journal has their results."""
+"""Delete job records from hosts once the journal has their results."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ Forget = Callable[[str, Job], None]
 
 
 def tidy(journal: Journal, done: str, forget: Forget, now: Callable[[], float]) -> None:
-    """Delete the records of the run ``done``, all attempts, and of abandoned runs on its cluster.
+    """Delete the job records of all attempts of the run ``run_id``, and of abandoned runs on its cluster.
 
-    What cannot be deleted now stays; for abandoned runs it is tried again next time.
+    A record that cannot be deleted now is left in place. For abandoned runs, it is tried again next time.
     """
     run = journal.read(done)
     silent: set[str] = set()
@@ -28,7 +28,7 @@ def tidy(journal: Journal, done: str, forget: Forget, now: Callable[[], float]) 
 
 
 def _forget_all(run: RunRecord, forget: Forget, silent: set[str]) -> bool:
-    """Returns True if no record is left. A host that failed to answer once is not queried again."""
+    """Delete a run's job records and return True if none is left. An unreachable host is not tried again."""
     gone = True
     for announced in filter(None, map(parse_job, run.entries)):
         host, job = announced.host, announced.job

@@ -1,4 +1,4 @@
-"""Follows a background job on a host to its end, across dropped connections and restarts of etcdtui."""
+"""Follow a background job on a host to its end, across dropped connections and restarts of etcdtui."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ from etcdtui.remote.jobs import LONGEST_ID, Job, JobState
 from etcdtui.remote.runner import Runner
 from etcdtui.text import clean
 
-NO_STATUS = -1  # in place of an exit code: the command was killed, or its host restarted
-LINE = 4096  # longest incomplete line, in characters, before it is passed on
+NO_STATUS = -1  # Stands in for the exit code when the command was killed or its host restarted.
+LINE = 4096  # a longer incomplete line is passed on as it is
 
 
 class Jobs(Protocol):
-    """The interface of ``remote.jobs``."""
+    """The interface of the module in ``remote`` that runs background jobs on hosts."""
 
     def start(self, runner: Runner, job: Job, timeout: float) -> str: ...
 
@@ -46,12 +46,14 @@ class Jobs(Protocol):
 
 
 def job_of(procedure: str, step: Step, attempt: int) -> Job:
-    """The job of one attempt at a step: always the same id, so that it never runs twice.
+    """Return the job for one attempt at a step. Its ID is always the same, so that it never runs twice.
 
-    A long id, as of a step that names its host in full, ends in a digest instead.
+    An ID that would be too long, for example because the step names a fully qualified host, is shortened and
+    ends in a digest.
     """
     suffix = "" if attempt == 1 else f"-{attempt}"
-    name = f"{_named(f'{procedure}-{step.key}')}{suffix}"
+    slug = _named(f"{procedure}-{step.key}")
+    name = f"{slug}{suffix}"
     if len(name) > LONGEST_ID:
         digest = hashlib.sha256(name.encode()).hexdigest()[:12]
         name = f"{name[: LONGEST_ID - 13]}-{digest}"
@@ -60,7 +62,7 @@ def job_of(procedure: str, step: Step, attempt: int) -> Job:
 
 
 def is_of(job: str, procedure: str) -> bool:
-    """Whether a job, known by its id alone, belongs to that run."""
+    """Return whether a job belongs to that run, judging by the job's ID alone."""
     return job.startswith(f"{_named(procedure)}-")
 
 
@@ -70,7 +72,10 @@ def _named(text: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Ended:
-    """Exit code of a command, or ``NO_STATUS``, and the end of its output. ``cancelled``: we ended it."""
+    """The exit code of a command (or ``NO_STATUS``) and the end of its output.
+
+    ``cancelled`` is true if etcdtui terminated it.
+    """
 
     status: int
     said: str = ""
@@ -78,7 +83,7 @@ class Ended:
 
 
 class Lost(Exception):
-    """A job that vanished without an exit code, or never started (``begun`` False), as a sentence."""
+    """A job vanished without an exit code, or never started (then ``started`` is False)."""
 
     def __init__(self, sentence: str, *, begun: bool) -> None:
         super().__init__(sentence)
@@ -86,7 +91,7 @@ class Lost(Exception):
 
 
 class OutputLines:
-    """Splits one output of a command into lines, and keeps its tail."""
+    """Splits one output stream of a command into lines, and keeps its tail."""
 
     def __init__(self, session: RunSession, step: Step, *, stderr: bool) -> None:
         self._session, self._step, self._stderr = session, step, stderr
@@ -98,14 +103,15 @@ class OutputLines:
         text = self._decode(data, final)
         self.tail = (self.tail + text)[-TAIL:]
         self._line += text
-        cut = len(self._line) if final or len(self._line) > LINE else self._line.rfind("\n") + 1
+        flush_all = final or len(self._line) > LINE
+        cut = len(self._line) if flush_all else self._line.rfind("\n") + 1
         if cut:
             self._session.output(self._step, self._line[:cut], stderr=self._stderr)
             self._line = self._line[cut:]
 
 
 class _Watching:
-    """Periodic status of a job, with a single alarm when it deviates from the usual."""
+    """Polls the status of a job periodically, and raises an alarm once when it behaves unusually."""
 
     def __init__(self, session: RunSession, step: Step, watch: Watch, context: StepContext) -> None:
         self._session, self._step, self._watch, self._context = session, step, watch, context
@@ -115,7 +121,7 @@ class _Watching:
         self.seen = ""
 
     def look(self, output: str) -> None:
-        """``output`` is the end of its output so far."""
+        """Update the status if a poll is due. ``output`` is the end of the job's output so far."""
         now = time.monotonic()
         if output != self._heard:
             self._heard, self._since = output, now
@@ -166,16 +172,17 @@ class Follower:
         self._pause = session.pace.look
         self._asking = self._cancelling = False
 
-    # -- beginning
+    # -- Starting
 
     def found(self) -> JobState:
-        """The job's state without its output; waits for the host without limit."""
-        return self._reach(lambda: self._look(measure_only=True), "what became of the command")
+        """Return the job's state without its output. Waits for the host indefinitely."""
+        return self._reach(lambda: self._look(measure_only=True), "Checking the state of the command")
 
     def start(self, check_again: Callable[[], None]) -> None:
-        """Record, start, and confirm the start. Raises Lost if it did not start, EtcdTuiError.
+        """Record the command, start it, and record that it started.
 
-        ``check_again`` is called if the host did not answer for a while before.
+        ``repeat_prechecks`` is called first if the host took a long time to answer. Raises JobLost if the
+        command did not start, and EtcdTuiError.
         """
         step, session = self._step, self._session
         waited = Stopwatch()
@@ -193,29 +200,33 @@ class Follower:
             )
             if self.found().state == "absent":
                 raise Lost(
-                    f"The connection to {step.host} dropped before the command had begun. It did not run.",
+                    f"The connection to {step.host} dropped before the command started. It did not run.",
                     begun=False,
                 ) from None
         session.note("started", step, job=self._job.id)
 
     def _baseline(self) -> int:
-        """Bytes measured before the start, in older files with the same prefix."""
-        return self._reach(partial(self._look, measure_only=True), "Reading the folder first").measured or 0
+        """Return the size of older files with the same prefix, measured before the job starts."""
+        state = self._reach(partial(self._look, measure_only=True), "Reading the directory first")
+        return state.measured or 0
 
     def _start(self) -> None:
         timeout = self._session.pace.answer
         self._session.during(
-            self._step, lambda: self._jobs.start(self._runner, self._job, timeout), "the start", cut=False
+            self._step,
+            lambda: self._jobs.start(self._runner, self._job, timeout),
+            "Starting the command",
+            cut=False,
         )
 
     def gone(self) -> Ended:
-        """Record a job without exit code as ended."""
+        """Record that the job ended without an exit code."""
         return self._ended(None)
 
-    # -- following
+    # -- Following
 
     def to_the_end(self, first: JobState | None = None) -> Ended:
-        """Follow the job until it ends. Raises Lost, LeftRunning."""
+        """Follow the job until it ends. Raises JobLost, LeftRunning."""
         if first is not None and first.elapsed is not None:
             self._session.begin(first.elapsed)
         while True:
@@ -288,33 +299,36 @@ class Follower:
             return f"Waiting for the command on {host}{seen}"
         if isinstance(self._trouble, Unreachable):
             return f"the connection to {host} dropped; the command continues there ({self._trouble.message})"
-        return f"{host} does not answer; the command continues there ({self._trouble.message})"
+        return f"{host} is not responding; the command continues there ({self._trouble.message})"
 
     def _lost_words(self, state: JobState) -> str:
         host = self._step.host
         if state.state == "absent":
-            return f"{host} no longer has a record of the command; whether it succeeded is unknown."
+            return f"{host} no longer has a record of the command, so its result is unknown."
         return (
-            f"The command on {host} is gone and left no exit code: it was killed, or {host} was restarted. "
-            "Whether it did its work is not known."
+            f"The command on {host} vanished without an exit code: it was killed, or {host} was restarted. "
+            "It may or may not have finished its work."
         )
 
     def _ask_about(self, exc: EtcdTuiError) -> None:
         """Ask the user about an error that waiting does not fix, such as a changed host key."""
         session, step = self._session, self._step
-        sentence = f"The command on {step.host} continues, but cannot be followed: {exc}"
+        sentence = f"The command on {step.host} keeps running, but etcdtui cannot follow it: {exc}"
         try:
             answer = session.ask(step, StepState.WAITING, sentence, (Choice.RETRY, Choice.STOP))
         except CancelAsked:
             raise LeftRunning from exc
         if answer.choice is Choice.STOP:
             raise LeftRunning from exc
-        session.change(step, StepState.RUNNING, f"Asking {step.host} again.")
+        session.change(step, StepState.RUNNING, f"Trying {step.host} again.")
 
-    # -- cancelling
+    # -- Cancelling
 
     def _asked_to_cancel(self) -> bool:
-        """Wait for the rest of the interval; ask for confirmation if a cancel was requested."""
+        """Wait until the next poll, and return whether the user has confirmed a cancellation.
+
+        A new request to cancel makes it ask for that confirmation.
+        """
         session, step = self._session, self._step
         answer = session.listen(step, self._pause)
         if session.mail.take_cancel() and not self._asking:
@@ -339,17 +353,17 @@ class Follower:
         session, step = self._session, self._step
         self._cancelling = True
         session.note("cancelling", step)
-        session.change(step, StepState.RUNNING, f"Ending the command on {step.host} …")
+        session.change(step, StepState.RUNNING, f"Stopping the command on {step.host} …")
         self._reach(
             lambda: self._jobs.cancel(self._runner, self._job, session.pace.end), "Stopping the command"
         )
-        state = self._reach(self._look, "its last words")
+        state = self._reach(self._look, "Reading its final output")
         self._hear(state)
         while state.more:
-            state = self._reach(self._look, "its last words")
+            state = self._reach(self._look, "Reading its final output")
             self._hear(state)
         if state.state == "running":
-            raise EtcdTuiError(f"The command on {step.host} was told to end and still runs.")
+            raise EtcdTuiError(f"The command on {step.host} was told to stop, but is still running.")
         return self._ended(state.status, cancelled=state.status != 0)
 
     def _reach(self, call: Callable[[], JobState], awaiting: str) -> JobState:
@@ -371,11 +385,11 @@ class Follower:
 
 
 def failure(step: Step, ended: Ended) -> str:
-    """The failure of a command as a sentence."""
+    """Describe why a command failed, using the step's own explanation if it has one."""
     explain = step.action.explain if isinstance(step.action, HostCommand | HostJob) else None
     explained = explain(ended.status, ended.said) if explain else ""
     if explained:
         return explained
     lines = [line for line in ended.said.splitlines() if line.strip()]
-    said = f": {clean(' / '.join(lines[-3:]))}" if lines else ", without any output."
+    said = f": {clean(' / '.join(lines[-3:]))}" if lines else " and no output."
     return f"The command on {step.host} ended with exit code {ended.status}{said}"

@@ -1,4 +1,4 @@
-"""Leftover locks of this machine's runs: can the run behind one still be active?"""
+"""Determine whether the run behind a leftover lock can still be active, using this machine's journal."""
 
 from __future__ import annotations
 
@@ -17,21 +17,23 @@ from etcdtui.text import clean
 
 
 def over(journal: Journal, run: str) -> str:
-    """The reason why ``run`` is over, and which command of it may still run. Empty if it may be active, or if
-    that is unknown because it belongs to another machine or user."""
+    """Explain why the run is over, and say where one of its commands may still be running.
+
+    Return "" if the run may be active, or if that is unknown because it belongs to another machine or user.
+    """
     with suppress(JournalError):
         return _over(journal.read(run))
     return ""
 
 
 def explain_lock(journal: Journal, lock: Lock) -> Lock:
-    """``lock`` with what this machine's journal knows of its run."""
+    """Return ``lock`` with what this machine's journal knows about its run."""
     with suppress(JournalError):
         run = journal.read(lock.run)
         undo = WriteKey.UNDO_RESTORE if run.kind in RESTORES and run.abandoned else None
-        return replace(
-            lock, over=_over(run), way_on=WriteKey.RESUME if run.resumable or run.retriable else undo
-        )
+        end_reason = _over(run)
+        next_step = WriteKey.RESUME if run.resumable or run.retriable else undo
+        return replace(lock, over=end_reason, way_on=next_step)
     return lock
 
 
@@ -45,4 +47,4 @@ def _over(run: RunRecord) -> str:
     else:
         return ""
     jobs = unended(run.entries)
-    return f"{why}; a command of it may still run on {clean(jobs[-1].host)}" if jobs else why
+    return f"{why}; one of its commands may still be running on {clean(jobs[-1].host)}" if jobs else why

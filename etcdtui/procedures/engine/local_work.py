@@ -1,4 +1,4 @@
-"""Local work of a step, done by etcdtui itself: runs in a thread, reports progress, can be cancelled."""
+"""Run the work that etcdtui does itself for a step: in a thread, with progress reports and cancellation."""
 
 from __future__ import annotations
 
@@ -11,21 +11,21 @@ from etcdtui.procedures.engine.checks import RunContext
 from etcdtui.procedures.engine.procedure import Step, Work
 from etcdtui.procedures.engine.session import CancelAsked, LeftRunning, RunSession
 
-LETTING_GO = 5.0  # seconds for cancelled work to close its files
+LETTING_GO = 5.0  # for cancelled work to close its files
 
 
 class ChecksOutdated(Exception):
-    """Something did not answer for a while, and the checks of the step were made before."""
+    """There was an outage after the step's prechecks ran, so they have to run again."""
 
 
 class Worker:
-    """One piece of work; also the Reporter passed to it."""
+    """Runs one piece of local work, and is also the Reporter that the work receives."""
 
     def __init__(self, session: RunSession, context: RunContext, step: Step) -> None:
         self._session, self._context, self._step = session, context, step
         self._stop = threading.Event()
         self._moved: Moved | None = None
-        self._said = ""  # the last line
+        self._said = ""
         self._outdated = False
 
     @property
@@ -55,8 +55,11 @@ class Worker:
             self._session.moved(self._step, self._moved)
 
     def run(self, work: Work) -> CheckResult:
-        """Its result. Raises the work's errors, ChecksOutdated, and after stopping it LeftRunning or
-        CancelAsked."""
+        """Run the work and return its result.
+
+        Raises the work's errors and ChecksOutdated. Raises LeftRunning or CancelRequested after stopping the
+        work.
+        """
         ended = threading.Event()
 
         def call() -> CheckResult:

@@ -1,9 +1,9 @@
-"""Locks of a procedure on the hosts: taken before its first change, refreshed, and released at its end.
+"""A procedure's locks on the hosts: taken before its first change, refreshed, and released at its end.
 
-A run that is stopped or killed half-way, or fails and leaves the cluster half changed, leaves its lock as a
-warning to others; a resumed run recognises its own. Everyone takes the locks in the same order, so that one
-of two competing runs gets them all. Unreachable hosts are skipped, because a dead host must not prevent the
-repair of the others.
+A run that is stopped or killed halfway, or that fails and leaves the cluster half changed, keeps its lock as
+a warning to others. A resumed run recognises its own lock. All runs take the locks in the same order, so that
+one of two competing runs gets them all. Unreachable hosts are skipped, because a failed host must not prevent
+the repair of the others.
 """
 
 from __future__ import annotations
@@ -35,26 +35,30 @@ from etcdtui.remote import lock
 from etcdtui.remote.lock import Claim, LockReply, LockResult
 from etcdtui.text import clean, listed
 
-LIFT = 5.0  # seconds for releasing the lock on one host
+LIFT = 5.0  # seconds to release the lock on one host
 
 
 def lift_left(run: RunRecord, world: ClusterAccess) -> dict[str, str]:
-    """Release the lock of a run that is over; returns the hosts where that failed, with the reasons.
+    """Release the locks of a run that is over. Return the reason for each host on which that failed.
 
-    Blocks some seconds at most. A lock that stays is released by the next run of this journal that needs it.
+    Blocks for a few seconds at most. A lock that remains is released by the next run from this journal that
+    needs it.
     """
     return _lift(world, run.id, sorted(history_of(run.entries).locked))
 
 
 @dataclass(frozen=True, slots=True)
 class _Tried:
-    """``other`` holds the lock of ``host``; ``missing`` maps hosts that could not be locked to reasons;
-    ``fresh``: a host was newly locked."""
+    """The result of trying to lock all hosts.
+
+    ``other_lock`` is another run's lock on ``host``. ``failures`` gives the reason for each host that could
+    not be locked. ``newly_locked`` is true if any host was not locked by this run before.
+    """
 
     host: str = ""
     other: Lock | None = None
     missing: dict[str, str] = field(default_factory=dict)
-    hint: str = ""  # what to do about a missing one
+    hint: str = ""  # what to do about a failure
     fresh: bool = False
 
 
@@ -71,13 +75,14 @@ class Locks:
         self._hosts = threading.Lock()  # serialises requests to the hosts
         self._over = threading.Event()
         self._heart: threading.Thread | None = None
-        if session.history.touched:  # resumed: others must see that it is active
+        if session.history.touched:  # a resumed run must show others that it is active
             self._start_refreshing()
 
     def hold(self, step: Step) -> bool:
-        """Take or refresh the lock before a step that changes something; returns whether any host was free.
+        """Take or refresh the locks before a step that changes something.
 
-        Raises a StepOutcome if another run holds it, or no host can be reached.
+        Return whether any host was newly locked. Raises a StepOutcome if another run holds a lock, or if no
+        host can be reached.
         """
         # A step that opens access to a host has to run before that host can be locked.
         if not self._procedure.locks or isinstance(step.action, ManualTask | None) or step.transient:
@@ -90,8 +95,8 @@ class Locks:
         if tried.other is not None:
             self._refused(step, tried.host, tried.other)
         if not self._mine:
-            reasons = " ".join(tried.missing.values()) or "None is known."
-            sentence = f"No host could be locked against a second operator. {reasons} {tried.hint}".strip()
+            reasons = " ".join(tried.missing.values()) or "No hosts are known."
+            sentence = f"No host could be locked against other runs. {reasons} {tried.hint}".strip()
             self._asked(step, sentence, (Choice.RETRY, Choice.STOP))
         if tried.missing != self._missing:
             self._missing = tried.missing
@@ -107,8 +112,10 @@ class Locks:
             self._heart.start()
 
     def release(self, finished: Finished) -> Finished:
-        """Release the lock, unless the run ended half-way and can be resumed. Adds to the result where that
-        failed."""
+        """Release the locks, unless the run ended halfway and can be resumed.
+
+        Return ``finished``, with a note in its message if any lock remains.
+        """
         self._over.set()
         hosts = sorted(self._mine | self._session.history.locked)
         if not hosts:
@@ -119,7 +126,8 @@ class Locks:
                 return finished
             stays = "Its lock stays on the hosts until it is resumed or abandoned."
             return replace(finished, sentence=f"{finished.sentence} {stays}")
-        left, end = self._lift_all(hosts), time.monotonic() + self._session.pace.lift
+        left = self._lift_all(hosts)
+        end = time.monotonic() + self._session.pace.lift
         while left and time.monotonic() < end:
             time.sleep(min(1.0, self._session.pace.lift / 4))
             left = self._lift_all(sorted(left))
@@ -127,15 +135,16 @@ class Locks:
             self._session.note("unlock", left=left)
         if not left:
             return finished
-        warning = f"The lock on {listed(sorted(left))} could not be lifted: {' '.join(left.values())}"
+        warning = f"The lock on {listed(sorted(left))} could not be released: {' '.join(left.values())}"
         return replace(finished, sentence=f"{finished.sentence} {warning}")
 
-    # -- asking the hosts
+    # -- Requests to the hosts
 
     def _names(self) -> list[str]:
-        """All reachable hosts; all hosts if none is reachable.
+        """List the reachable hosts, or all hosts if none is reachable.
 
-        Hosts on which nothing can be run are left out: one that joined meanwhile has no debug pod.
+        Hosts on which commands cannot be run are left out. A host that joined during the run has no debug
+        pod.
         """
         hosts = self._world.view().hosts
         reached = [host for host in hosts if host.link.problem is None]
@@ -175,8 +184,10 @@ class Locks:
             return answer
 
     def _is_left_over(self, other: Lock) -> bool:
-        """Whether it is the lock of a finished run of ours, which could not release it then. It stays while a
-        command of that run is known to run."""
+        """Return whether the lock belongs to a finished run from this journal that could not release it.
+
+        It does not count as leftover while a command of that run is known to be running.
+        """
         with suppress(JournalError):
             run = self._journal.read(other.run)
             if run.abandoned or not (run.ending in {None, Ending.STOPPED} or run.half_done):
@@ -190,7 +201,7 @@ class Locks:
                     self._show_life(name)
 
     def _locked_before(self) -> set[str]:
-        """The hosts that this run locked before an interruption, where commands can be run now."""
+        """Return the hosts that this run locked before an interruption and that can run commands now."""
         whole = {host.name for host in self._world.view().hosts if host.reach.whole}
         return self._session.history.locked & whole
 
@@ -200,7 +211,8 @@ class Locks:
         runner, layout = self._world.runner(name), self._world.layout_of(name)
         timeout = self._session.pace.answer
         if lock.refresh(runner, layout, self._procedure.id, timeout).word is LockResult.GONE:
-            lock.take(runner, layout, self._claim, timeout)  # removed by hand while we are still running
+            # Someone removed the lock by hand while this run is still active.
+            lock.take(runner, layout, self._claim, timeout)
 
     def _lift_all(self, names: Sequence[str]) -> dict[str, str]:
         with self._hosts:
@@ -211,15 +223,17 @@ class Locks:
         procedure = self._procedure
         return Claim(procedure.id, str(myself()), procedure.title, procedure.cluster)
 
-    # -- when another has it
+    # -- When another run holds the lock
 
     def _refused(self, step: Step, host: str, other: Lock) -> None:
-        """Show whose lock it is; a stale one may be broken with a reason. Always raises a StepOutcome."""
+        """Show whose lock it is, and offer to break it if it is stale. Always raises a StepOutcome."""
         other = replace(other, over=over(self._journal, other.run) if other.run else "")
-        looks = "Looking for its commands"
-        runs = self._session.during(step, lambda: self._still_runs(other.run), looks) if other.stale else ""
+        runs = ""
+        if other.stale:
+            runs = self._session.during(step, lambda: self._still_runs(other.run), "Looking for its commands")
         sentence = f"{other.sentence} Its lock is on {clean(host)}. {self._advice(other, runs)}"
-        if runs or not other.stale:  # its owner may be gone, and its command still at work
+        # Even if its owner is gone, its command may still be running.
+        if runs or not other.stale:
             self._asked(step, sentence, (Choice.RETRY, Choice.STOP))
         answer = self._session.ask(
             step, StepState.FAILED, sentence, (Choice.BREAK, Choice.RETRY, Choice.STOP)
@@ -231,7 +245,10 @@ class Locks:
         raise Retry
 
     def _asked(self, step: Step, sentence: str, choices: tuple[Choice, ...]) -> None:
-        """Always raises a StepOutcome. Before the first command it refuses, because waiting has no point."""
+        """Refuse the run if it has not run a command yet, since waiting is then pointless. Otherwise ask.
+
+        Always raises a StepOutcome.
+        """
         if not self._session.history.touched:
             self._session.change(step, StepState.FAILED, sentence)
             raise EndRun(Ending.REFUSED, sentence, Refusal.LOCKED)
@@ -244,7 +261,7 @@ class Locks:
         return EndRun(ending, f"Stopped before “{step.title}”: {sentence}", Refusal.LOCKED)
 
     def _still_runs(self, run: str) -> str:
-        """The host on which a command of that run still runs, or empty if unknown."""
+        """Return the host on which a command of that run is still running, or "" if none is known."""
         with suppress(EtcdTuiError):
             view = self._world.look_again(self._session.pace.again)
             for host in view.hosts:
@@ -257,15 +274,15 @@ class Locks:
         with suppress(JournalError):
             run = self._journal.read(other.run)
             if run.resumable or run.retriable:
-                return "It is a run of your own that was interrupted: go on with that one, or abandon it."
+                return "It belongs to an interrupted run of your own. Resume that run, or abandon it."
         if runs:
-            return f"A command of it still runs on {clean(runs)}: wait until it has ended."
+            return f"One of its commands is still running on {clean(runs)}. Wait for it to finish."
         if other.stale:
-            return "Two procedures at once can break quorum: break the lock only if no other one runs."
-        return "Two procedures at once can break quorum: wait until it has ended."
+            return "Two procedures at once can break quorum. Break the lock only if no other one is running."
+        return "Two procedures at once can break quorum. Wait for it to finish."
 
     def _break(self, step: Step, other: Lock, reason: str) -> None:
-        """Replace the other run's stale locks on all hosts; the next attempt reports any that remain."""
+        """Replace the other run's stale locks on all hosts. The next attempt reports any that remain."""
         session = self._session
         sentence = f"Broke the lock of {other.who or 'somebody'} (“{other.title}”): {reason}"
         session.note("lock broken", run=other.run, who=other.who, reason=reason, sentence=sentence)
@@ -280,7 +297,7 @@ class Locks:
 
 
 def _lift(world: ClusterAccess, run: str, names: Sequence[str]) -> dict[str, str]:
-    """Release the locks in parallel, so that a dead host delays no other; returns failures and reasons."""
+    """Release the locks in parallel, so that a failed host delays no other. Return the errors by host."""
     left: dict[str, str] = {}
 
     def lift(name: str) -> None:

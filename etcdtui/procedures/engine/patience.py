@@ -1,4 +1,4 @@
-"""Retry of API calls during an outage, which every rollout of the API server causes."""
+"""Retry API calls during an outage. Every rollout of the API server causes one."""
 
 from __future__ import annotations
 
@@ -14,22 +14,22 @@ T = TypeVar("T")
 
 
 def patiently(report: Reporter, call: Callable[[], T], awaited: str = "the API") -> T:
-    """Retry ``call`` while ``awaited`` does not answer, and report that once. Raises Cancelled.
+    """Retry ``call`` while the service is unreachable, and report the outage once. Raises Cancelled.
 
-    A ``call`` that changes something reads the present state first, which ends an outage, and then calls
-    ``report.before_change``.
+    A ``call`` that changes something must first read the current state, which waits out any outage, and then
+    call ``report.check_before_change``.
     """
     reported = False
     while True:
         try:
             return call()
         except DatabaseFull:
-            raise  # that does not pass by itself
+            raise  # this does not clear by itself
         except Unreachable as exc:
             report.waited()
             if not reported:
-                report.say(f"{exc.message} Waiting for {awaited}; nothing is lost by that.")
+                report.say(f"{exc.message} Waiting for {awaited}; no progress is lost.")
                 reported = True
         if report.cancelled.wait(PAUSE):
-            raise Cancelled(f"Stopped while {awaited} did not answer.")
+            raise Cancelled(f"Stopped while waiting for {awaited}.")
     raise AssertionError("unreachable")

@@ -1,4 +1,4 @@
-"""Lines of a plan: neighbouring steps of the same phase share one."""
+"""Group the steps of a plan into lines. Adjacent steps of the same phase share a line."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Phase:
 
 
 def phases_of(steps: Sequence[Step]) -> tuple[Phase, ...]:
-    """The phases in order. A step without a phase has a line of its own."""
+    """Return the phases in order. A step without a phase gets a line of its own."""
     groups = groupby(steps, key=lambda step: step.phase or f"\0{step.key}")
     found = [tuple(group) for _, group in groups]
     return tuple(Phase(group[0].phase or group[0].title, group) for group in found)

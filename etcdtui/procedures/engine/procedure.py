@@ -1,7 +1,7 @@
-"""Data model of a procedure: its steps and their gates. The engine runs them, screens show them.
+"""The data model of a procedure: its steps and their gates. The engine runs them, and screens show them.
 
-A plan is made once from a view. Its decision holds all that was chosen then (host, folder, stamp), so that
-the decision from the journal rebuilds the same steps after a crash.
+A plan is made once, from a view. Its decision holds everything that was chosen then (host, directory, stamp),
+so that the same steps can be rebuilt from the journal after a crash.
 """
 
 from __future__ import annotations
@@ -31,9 +31,10 @@ if TYPE_CHECKING:
 
 
 class KubernetesApi(Protocol):
-    """The Kubernetes API as used by steps, implemented in ``remote.kubernetes``. Full paths, raw JSON bodies.
+    """The Kubernetes API as steps use it, with full paths and raw JSON bodies. See ``remote.kubernetes``.
 
-    Raises Unreachable and its subclasses, AuthFailed, Forbidden, NotFound, and as the methods of ``Api``.
+    Its methods raise Unreachable and its subclasses, AuthFailed, Forbidden, NotFound, and the other errors of
+    the API client.
     """
 
     def get(self, path: str) -> dict[str, Any]: ...
@@ -51,92 +52,108 @@ class ClusterAccess(Protocol):
     """The cluster as steps see and change it, implemented by ``monitoring.Cluster``."""
 
     def view(self) -> ClusterView:
-        """The newest view; never blocks."""
+        """Return the newest view. Never blocks."""
 
     def look_again(self, timeout: float) -> ClusterView:
-        """Query every source and wait for the answers, at most ``timeout`` seconds."""
+        """Poll every source, wait at most ``timeout`` seconds for the answers, and return the new view."""
 
     @property
     def backup_locations(self) -> BackupLocations:
         """The locations of this cluster's backups other than its hosts."""
 
     def look_at_places(self, timeout: float) -> ClusterView:
-        """List the backups of every location again and wait for the lists, at most ``timeout`` seconds."""
+        """List the backups in every location again, wait at most ``timeout`` seconds, and return the view."""
 
     def layout_of(self, host: str) -> Layout:
-        """File locations on a host."""
+        """Return the paths of files on a host."""
 
     def runner(self, host: str) -> Runner:
-        """The runner of a host; its calls raise Unreachable. Raises ConfigError for an unknown name."""
+        """Return the runner for a host, whose calls may raise Unreachable.
+
+        Raises ConfigError for an unknown host.
+        """
 
     def open_host(self, host: str) -> Reach:
-        """Give commands access to the host itself, by a debug pod where only the API reaches it. Blocks;
-        raises Forbidden, Unreachable."""
+        """Give commands access to the host itself, through a debug pod if only the API reaches it.
+
+        Blocks. Raises Forbidden, Unreachable.
+        """
 
     def shut_hosts(self) -> None:
         """Delete every debug pod that was created. Raises Unreachable and its subclasses."""
 
     def now(self) -> float:
-        """Seconds since the epoch."""
+        """Return the seconds since the epoch."""
 
     def etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
-        """A host other than ``avoid`` with etcdctl, and its command prefix. Raises Unreachable."""
+        """Return a host other than ``avoid`` that has etcdctl, and how to call it. Raises Unreachable."""
 
     def objects(self) -> KubernetesApi:
-        """The Kubernetes API client, logged in. Raises ConfigError if none is configured, Unreachable."""
+        """Return the logged-in Kubernetes API client.
+
+        Raises ConfigError if no API is configured, and Unreachable.
+        """
 
     def examine(self, member_id: int, hear: Callable[[Probe], None]) -> Probe:
-        """Probe one member from every host, and examine its own host; takes a few seconds at most."""
+        """Probe one member from every host, and inspect its own host. Takes a few seconds at most."""
 
     def measure_space(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool], /
     ) -> Space:
-        """What fills the database, by a snapshot. Blocks."""
+        """Take a snapshot and measure what is using the space in the database. Blocks."""
 
 
 class StepContext(ClusterAccess, Protocol):
     """The cluster as a running step sees it, with the output and facts of earlier steps."""
 
     def output_of(self, step: str) -> str:
-        """The end of that step's output, standard output first; empty if it never ran."""
+        """Return the end of that step's output, standard output first, or "" if it never ran."""
 
     def sentence_of(self, step: str) -> str:
-        """The final sentence of an earlier step of this run, also from before a resume; else empty. It is for
-        people: code uses facts."""
+        """Return the final message of an earlier step of this run, even from before a resume, or "".
+
+        The message is for people. Code should use the step's facts.
+        """
 
     def fact(self, step: str, name: str) -> Any:
-        """A fact of that step, by name; None if it has not ended, or has no such fact."""
+        """Return a fact of that step, or None if the step has not finished or has no such fact."""
 
 
 class Reporter(Protocol):
-    """Progress reports of local work, and its cancellation."""
+    """Lets local work report its progress and notice that it was cancelled."""
 
     @property
     def cancelled(self) -> Cancel:
-        """Set when the work must stop; it then raises Cancelled and leaves its progress resumable."""
+        """Set when the work must stop. The work then raises Cancelled and leaves its progress resumable."""
 
     def moved(self, moved: Moved) -> None:
-        """Report bytes transferred, and the rate."""
+        """Report the bytes transferred and the rate."""
 
     def say(self, line: str) -> None:
         """Report one line of output."""
 
     def waited(self) -> None:
-        """Note an outage: the step's checks are outdated."""
+        """Note that there was an outage, which makes the step's prechecks outdated."""
 
     def before_change(self) -> None:
-        """Call it right before each change, within what is retried. Raises Cancelled once the work must stop,
-        and after an outage ChecksOutdated: the engine checks again, then starts the work again."""
+        """Check that the work may go on. Call this right before each change, inside the code that is retried.
+
+        Raises Cancelled once the work must stop. After an outage it raises ChecksOutdated, which makes the
+        engine repeat the prechecks and then restart the work.
+        """
 
 
-Check = Callable[[StepContext], CheckResult]  # a function that takes only a ClusterAccess fits, too
+# A function that needs only a ClusterAccess also fits
+Check = Callable[[StepContext], CheckResult]
 Work = Callable[[StepContext, Reporter], CheckResult]
 """Work done by etcdtui itself. It can be interrupted and repeated: completed parts are skipped."""
 Ask = Callable[[StepContext], "Gate"]
 Watch = Callable[[StepContext, str, float], "JobStatus"]
-"""Status of a running job, from the end of its output and the seconds since its last output. Called every few
-seconds; may query the host."""
-Explain = Callable[[int, str], str]  # exit code and output of a failed command -> a sentence, or ""
+"""Returns the status of a running job, given the end of its output and the seconds since it last printed
+anything. It is called every few seconds and may query the host.
+"""
+# Turns the exit code and output of a failed command into a message, or "" if it has no explanation.
+Explain = Callable[[int, str], str]
 
 
 Labelled = tuple[tuple[str, str], ...]
@@ -153,11 +170,12 @@ class ManualCommand:
 
 @dataclass(frozen=True, slots=True)
 class Gate:
-    """What the user must do before the step runs. ``optional``: answering no skips the step.
+    """What the user must do before a step runs. If the gate is ``optional``, answering no skips the step.
 
-    ``prompt`` is the decision in one sentence, ``facts`` are the labelled lines it is based on (Member,
-    Quorum, Backup), ``command`` is the essential command, as typed by hand. ``action`` labels the enter key,
-    with a verb or two: Remove. A gate that names an age is made by ``keep_ages_current``.
+    ``prompt`` states the decision in one sentence, and ``facts`` are the labelled lines that it is based on
+    (Member, Quorum, Backup). ``command`` is the essential command, as it would be typed by hand. ``action``
+    is the label of the Enter key, a verb or two such as "Remove". Make a gate that mentions an age with
+    ``keep_ages_current``.
     """
 
     kind: GateKind = GateKind.NONE
@@ -170,20 +188,24 @@ class Gate:
     rebuild: Callable[[], Gate] | None = field(default=None, compare=False)
 
     def refresh(self) -> Gate:
-        """The same question with the ages of this moment."""
+        """Return the same question with its ages brought up to date."""
         return self.rebuild() if self.rebuild else self
 
 
 def keep_ages_current(build_gate: Callable[[], Gate]) -> Gate:
-    """A gate whose ages advance while it waits. The screen calls ``build_gate`` at every redraw, so it may
-    read the clock but must not block."""
+    """Return a gate whose ages advance while it waits.
+
+    The screen calls ``build_gate`` at every redraw, so it may read the clock but must not block.
+    """
     return replace(build_gate(), rebuild=build_gate)
 
 
 @dataclass(frozen=True, slots=True)
 class JobStatus:
-    """The current activity of a job, for people. ``alarm`` says why it is unusual, and what can be done; it
-    is shown and recorded once for each ``about``."""
+    """What a job is currently doing, for people.
+
+    ``alarm`` says what is unusual and what can be done. It is shown and recorded once for each ``alarm_key``.
+    """
 
     sentence: str
     alarm: str = ""
@@ -192,7 +214,7 @@ class JobStatus:
 
 @dataclass(frozen=True, slots=True)
 class ProgressFiles:
-    """A folder and a name prefix on the host: the total size of those files is the step's progress."""
+    """A directory and a name prefix on the host. The size of the matching files is the step's progress."""
 
     directory: str
     prefix: str
@@ -200,8 +222,11 @@ class ProgressFiles:
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """The state after a failed command. ``retry``: it may be run again. ``onward``: the next steps can check
-    whether the aim was reached anyway; recorded if the user continues."""
+    """The state after a failed command.
+
+    ``continue_message`` is set if the next steps can check whether the goal was reached anyway. It is
+    recorded if the user chooses to continue.
+    """
 
     sentence: str
     retry: bool = True
@@ -209,14 +234,16 @@ class Failure:
 
 
 Examine = Callable[[StepContext, int, str], Failure]
-"""Determines the state after a failure from its exit code (below 0: none) and output; may query the host."""
+"""Determines the state after a failure from the exit code (negative if there is none) and the output. It may
+query the host.
+"""
 
-MOMENT: Final = 2.0  # seconds of a step that declares no duration
+MOMENT: Final = 2.0  # assumed for a step that has no estimate
 
 
 @dataclass(frozen=True, slots=True)
 class HostCommand:
-    """A command that is short and safe to interrupt: it is run and waited for."""
+    """A command that is short and safe to interrupt. The engine runs it and waits for it."""
 
     word: ClassVar[str] = "command"
     argv: tuple[str, ...]
@@ -227,13 +254,13 @@ class HostCommand:
 
 @dataclass(frozen=True, slots=True)
 class HostJob:
-    """A command that survives a lost connection and the end of etcdtui."""
+    """A command that keeps running if the connection is lost or etcdtui exits."""
 
     word: ClassVar[str] = "job"
     argv: tuple[str, ...]
-    directory: str = Layout().jobs  # of its record on the host
+    directory: str = Layout().jobs  # where its record is kept on the host
     measure: ProgressFiles | None = None
-    expected: int | None = None  # final number of bytes of ``measure``, if known
+    expected: int | None = None  # final size of ``progress_files``, if known
     explain: Explain | None = None
     examine: Examine | None = None
     watch: Watch | None = None
@@ -247,13 +274,14 @@ class LocalWork:
     word: ClassVar[str] = "work"
     run: Work
     argv: tuple[str, ...] = ()
-    repeat_if: Check | None = None  # whether more has come up, so that the step runs again from its gate on
-    transient: bool = False  # its effect ends with the process, so a resumed run does it again
+    # If this check passes, more work has come up and the step runs again, starting at its gate.
+    repeat_if: Check | None = None
+    transient: bool = False  # Its effect ends with the process, so a resumed run repeats it.
 
 
 @dataclass(frozen=True, slots=True)
 class ManualTask:
-    """What the user does, while the step's goal is polled."""
+    """Something that the user does while the step's goal is polled."""
 
     word: ClassVar[str] = "human"
     commands: tuple[ManualCommand, ...] = ()
@@ -267,12 +295,12 @@ class Goal:
     check: Check
     timeout: float = 30.0
     usual_seconds: float = 0.0
-    alternatives: str = ""  # to waiting longer, as a sentence
+    alternatives: str = ""  # a sentence about what to do instead of waiting longer
 
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """One step of a procedure. Without an ``action`` its checks are all that it does."""
+    """One step of a procedure. A step without an ``action`` only runs its checks."""
 
     key: str
     title: str
@@ -280,25 +308,32 @@ class Step:
     action: HostCommand | HostJob | LocalWork | ManualTask | None = None
     host: str = ""
     gate: Gate = field(default_factory=Gate)  # as shown in the plan
-    ask: Ask | None = None  # makes the gate when the step is reached, for the state at that moment
+    # Makes the gate when the step is reached, from the state at that moment.
+    ask: Ask | None = None
     prechecks: tuple[Check, ...] = ()
     already_done: Check | None = None
-    skip_if: Check | None = None  # nothing to do, or impossible: evaluated before everything else
+    # Evaluated first. It passes if the step is unnecessary or impossible.
+    skip_if: Check | None = None
     verify: Goal | None = None
-    cancel: str = ""  # what a cancellation leaves behind, as a sentence
-    skippable: bool = True  # False: it can be repeated or stopped at, but not skipped
-    needs_screen: bool = False  # no rule answers its question, so without the screen the answer is no
+    cancel: str = ""  # a sentence about what a cancellation leaves behind
+    skippable: bool = True  # if False, the user can only retry the step or stop
+    # No rule can answer its question, so without the dashboard the answer is no.
+    needs_screen: bool = False
     phase: str = ""  # steps of one phase share a line of the plan
-    estimate: float = 0.0  # usual seconds of the whole step, without the user's part; 0: a moment
-    changes: tuple[Change, ...] | None = None  # changes once it is done; None: not declared
-    changed: Changed | None = None  # changes according to its record, if that is more precise
+    estimate: float = 0.0  # usual seconds without the user's part; 0 for a very short step
+    # What it has changed once it is done; None if that is not declared.
+    changes: tuple[Change, ...] | None = None
+    # Derives the changes from the step's record, where that is more precise.
+    changed: Changed | None = None
     undoes: str = ""  # key of an earlier step whose changes this one undoes
-    added_later: bool = False  # came after a release: a run that was planned without it resumes without it
-    added_on_resume: bool = False  # as ``added_later``, but such a run cannot finish without it, and gets it
+    # Added after a release. A run that was planned without this step resumes without it.
+    added_later: bool = False
+    # Like ``added_later``, but such a run cannot finish without this step, so it is added on resume.
+    added_on_resume: bool = False
 
     @property
     def argv(self) -> tuple[str, ...]:
-        """The command that is shown; empty if there is none."""
+        """The command to show, or an empty tuple if there is none."""
         return self.action.argv if self.action else ()
 
     @property
@@ -311,7 +346,7 @@ class Step:
 
     @property
     def duration(self) -> float:
-        """Usual seconds of the whole step, without the user's part."""
+        """The usual duration of the whole step in seconds, without the user's part."""
         return self.estimate or MOMENT
 
 
@@ -320,25 +355,27 @@ class Procedure:
     """A plan, ready to run."""
 
     kind: str
-    id: str  # unique: kind, time, a few random letters
+    id: str  # unique: the kind, the time and a few random characters
     cluster: str
     title: str
-    decided: Any  # a frozen dataclass, from which the ``build`` of its kind makes this plan
+    decided: Any  # a frozen dataclass from which the kind's ``build`` makes this plan
     steps: tuple[Step, ...]
-    reasons: tuple[str, ...] = ()  # for the choice of host and method: shown with the plan's details
+    reasons: tuple[str, ...] = ()  # why this host and method were chosen; shown in the details
     summary: Labelled = ()  # the decisive facts, at most five lines above the steps
-    lockless: bool = False  # its kind locks the hosts, but none can be locked
+    lockless: bool = False  # its kind normally locks the hosts, but none can be locked
     debug_pods: Mapping[str, str] = field(default_factory=dict)  # host -> node
-    # what an early end leaves changed, and how to undo it
+    # Describes what an early end leaves changed, and how to undo it.
     changed: Callable[[Procedure, RunHistory], str] | None = field(default=None, compare=False)
-    left: str = field(default="", compare=False)  # a clause: what remains incomplete even when done
-    warning: str = field(default="", compare=False)  # reason against running it at all
+    # A clause about what remains incomplete even when the run is done.
+    left: str = field(default="", compare=False)
+    warning: str = field(default="", compare=False)  # a reason not to run it at all
     instead: ManualCommand | None = field(default=None, compare=False)  # to run in its place
-    action: str = field(default="Start", compare=False)  # label of the enter key on the plan
-    noun: str = field(default="procedure", compare=False)  # in "Stop the …"
+    action: str = field(default="Start", compare=False)  # label of the Enter key on the plan
+    noun: str = field(default="procedure", compare=False)  # as in "Stop the …"
 
     def __post_init__(self) -> None:
-        if len({step.key for step in self.steps}) < len(self.steps):  # the second would count as done
+        # The second of two steps with the same key would count as already done.
+        if len({step.key for step in self.steps}) < len(self.steps):
             raise ValueError(f"steps of {self.kind} share a key")
 
     @property
@@ -347,7 +384,7 @@ class Procedure:
 
     @property
     def writes(self) -> bool:
-        """Whether it may change anything but this machine. Any command on a host counts."""
+        """Whether it may change anything other than this machine. Any command on a host counts."""
         commands = (isinstance(step.action, HostCommand | HostJob) for step in self.steps)
         return get_kind(self.kind).writes or any(commands)
 
@@ -360,40 +397,41 @@ class Procedure:
         return next(step for step in self.steps if step.key == key)
 
     def changes_in(self, history: RunHistory) -> tuple[Change, ...]:
-        """The changes made so far by a run, in the order in which they started."""
-        steps, pasts = {step.key: step for step in self.steps}, history.steps
+        """List the changes that a run has made so far, in the order in which they started."""
+        steps = {step.key: step for step in self.steps}
+        pasts = history.steps
         undone = {step.undoes for step in self.steps if step.key in pasts and pasts[step.key].succeeded}
-        begun = [(steps[key], past) for key, past in pasts.items() if past.begun and key in steps]
-        return tuple(
-            change
-            for step, past in begun
-            if step.key not in undone
-            for change in (step.changed(past) if step.changed else recorded(step.changes or (), past))
-        )
+        changes: list[Change] = []
+        for key, past in list(pasts.items()):
+            if not past.begun or key not in steps or key in undone:
+                continue
+            step = steps[key]
+            changes.extend(step.changed(past) if step.changed else recorded(step.changes or (), past))
+        return tuple(changes)
 
 
 NEXT_STEPS: Final = "next"
-"""Fact of a procedure's last step: the ``next_steps`` of its end."""
+"""A fact of a procedure's last step: the ``next_steps`` to show when the run ends."""
 
 LEFT: Final = "left"
-"""Fact of a procedure's last step: a clause on what turned out incomplete."""
+"""A fact of a procedure's last step: a clause about what turned out to be incomplete."""
 
 FOUND_DONE: Final = "found_done"
-"""Fact of any step: its aim was reached before this run did anything for it. It is shown as skipped."""
+"""A fact of any step: its goal was reached before this run did anything for it. It is shown as skipped."""
 
 PASSES_BY_ITSELF: Final = "passes_by_itself"
-"""Fact of a precheck's refusal: the engine checks again for a while before it asks the user."""
+"""A fact of a precheck's refusal: the engine keeps checking for a while before it asks the user."""
 
 WARNING: Final = "warning"
-"""Fact of any step: what is shown of its sentence even where the rest is not."""
+"""A fact of any step: the part of its message that is shown even where the rest is not."""
 
 
 def refuse_for_now(sentence: str) -> CheckResult:
-    """The refusal of a precheck while the etcd operator rolls out."""
+    """Return a precheck's temporary refusal for the time in which the etcd operator is rolling out."""
     return CheckResult(False, sentence, {PASSES_BY_ITSELF: True}, Refusal.ROLLOUT_RUNNING)
 
 
 def pass_with(sentence: str, *warnings: str) -> CheckResult:
-    """A success whose sentence ends with those ``warnings`` that are not empty."""
+    """Return a successful result whose message ends with the non-empty ``warnings``."""
     warning = " ".join(filter(None, warnings))
     return CheckResult(True, f"{sentence} {warning}".strip(), {WARNING: warning} if warning else {})

@@ -1,4 +1,4 @@
-"""Procedure ids: unique, and readable in a list."""
+"""Run IDs, which are unique and readable in a list."""
 
 from __future__ import annotations
 
@@ -7,10 +7,10 @@ import time
 
 
 def named(kind: str, now: float) -> str:
-    """An id from kind, time, and a few random letters."""
+    """Make an ID from the kind, the time and a few random characters."""
     return f"{kind}-{dated(now)}-{secrets.token_hex(2)}"
 
 
 def dated(now: float) -> str:
-    """A time as part of a name, by this machine's clock."""
+    """Format a time, on the local clock, for use in a name."""
     return time.strftime("%Y%m%d-%H%M%S", time.localtime(now))

@@ -1,4 +1,4 @@
-"""Journal, events and user answers of one run. Writes the journal before it notifies the screen."""
+"""The journal, events and user answers of one run. The journal is written before the screen is notified."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from etcdtui.procedures.journal.writer import Record
 from etcdtui.procedures.states import Choice, StepState
 
 T = TypeVar("T")
-OUTPUT_LIMIT = 1024 * 1024  # most characters of one command's output that are passed on
+OUTPUT_LIMIT = 1024 * 1024  # of one command; the rest is not passed on
 
 log = logging.getLogger(__name__)
 
@@ -30,21 +30,24 @@ class Intervals:
     """Polling intervals and time limits, in seconds."""
 
     tick: float = 0.3  # between progress events
-    look: float = 0.4  # between two looks at a running job
-    poll: float = 1.0  # between two checks of a verification
+    look: float = 0.4  # between two polls of a running job
+    poll: float = 1.0  # between two checks of a step's goal
     backoff: float = 5.0  # longest pause between retries over a dropped connection
     answer: float = 15.0  # for one request to a host
-    again: float = 10.0  # for querying every source again
+    again: float = 10.0  # for polling every source again
     stale: float = 3.0  # after a longer wait at a gate, the prechecks run again
-    rollout: float = 600.0  # for a refusal that passes by itself, before the user is asked
+    rollout: float = 600.0  # for a temporary refusal to clear, before the user is asked
     watch: float = 5.0  # between two status reports of a job
-    end: float = 20.0  # for a cancelled command to end
-    alive: float = REFRESH  # between two refreshes of our lock
-    lift: float = 10.0  # for an unreachable host to release its lock at the end
+    end: float = 20.0  # for a cancelled command to exit
+    alive: float = REFRESH
+    lift: float = 10.0  # for retries on an unreachable host at the end
 
 
 class Stopwatch:
-    """Seconds since its creation. The monotonic clock alone omits those in which this machine slept."""
+    """Measures the seconds since its creation.
+
+    It also reads the wall clock, because the monotonic clock stops while this machine sleeps.
+    """
 
     def __init__(self) -> None:
         self._steady, self._clock = time.monotonic(), time.time()
@@ -55,15 +58,15 @@ class Stopwatch:
 
 
 class LeftRunning(Exception):
-    """The user leaves; commands on hosts keep running."""
+    """The user is leaving the run. Commands on hosts keep running."""
 
 
 class CancelAsked(Exception):
-    """A cancel was requested while nothing runs that needs a confirmation."""
+    """A cancel was requested, and nothing is running that needs a confirmation before it is stopped."""
 
 
 class RunSession:
-    """The record, the screen and the user's answers of one run."""
+    """Connects one run to its record, its screen and the user's answers."""
 
     def __init__(
         self,
@@ -79,10 +82,10 @@ class RunSession:
         self._shown = 0
         self._began = time.monotonic()
 
-    # -- writing and speaking
+    # -- Recording and reporting
 
     def note(self, kind: str, step: Step | None = None, **facts: Any) -> None:
-        """Append a line to the record; it is on the disk on return. Raises JournalError."""
+        """Append an entry to the record. It is on disk when this returns. Raises JournalError."""
         self.history.fold(self.record.write(self._now(), kind, step.key if step else "", **facts))
 
     def change(
@@ -94,7 +97,7 @@ class RunSession:
         facts: Mapping[str, Any] = MappingProxyType({}),
         gate: Gate | None = None,
     ) -> None:
-        """Record and show a step's new state. ``facts`` are for later steps, ``sentence`` is for people."""
+        """Record and show a step's new state. ``facts`` are for later steps; ``message`` is for people."""
         note: dict[str, Any] = {"state": state.value, "sentence": sentence}
         note["choices"] = [choice.value for choice in choices]
         if gate is not None and gate.facts:
@@ -104,7 +107,7 @@ class RunSession:
         self.tell(replace(self.settled(step), sentence=sentence, choices=choices, gate=gate))
 
     def settled(self, step: Step) -> StepChanged:
-        """The last state of a step, as recorded."""
+        """Return an event with the last recorded state of a step."""
         past = self.history.of(step.key)
         needless, declined = (past.facts.get(name) is True for name in ("not_needed", "declined"))
         state = past.state or StepState.TO_COME
@@ -120,14 +123,14 @@ class RunSession:
         )
 
     def tell(self, event: Event) -> None:
-        """Send an event to the screen, whose errors must not end a procedure."""
+        """Send an event to the screen. An error there must not end the procedure, so it is only logged."""
         try:
             self._emit(event)
         except Exception:
-            log.exception("an event cannot be shown")
+            log.exception("cannot show an event")
 
     def begin(self, elapsed: float = 0.0) -> None:
-        """Start a step's clock, ``elapsed`` seconds ago."""
+        """Start the clock of a step, as if ``elapsed`` seconds had already passed."""
         self._began = time.monotonic() - elapsed
         self._shown = 0
 
@@ -153,17 +156,18 @@ class RunSession:
         self._shown += len(text)
         self.tell(Output(step.key, text, stderr))
         if self._shown > OUTPUT_LIMIT:
-            self.tell(Output(step.key, "… it prints more than is shown here.\n", stderr))
+            self.tell(Output(step.key, "… further output is not shown.\n", stderr))
 
-    # -- waiting and listening
+    # -- Waiting
 
     def during(
         self, step: Step, call: Callable[[], T], awaiting: str | Callable[[], None], *, cut: bool = True
     ) -> T:
-        """Run ``call`` in a thread and return its result, reporting progress meanwhile: ``awaiting`` is a
-        text, or a function that reports.
+        """Run ``call`` in a thread, report progress until it finishes, and return its result.
 
-        Raises LeftRunning when the user leaves and, with ``cut``, CancelAsked; the call is then abandoned.
+        ``awaiting`` is either the text to show or a function that reports the progress itself. Raises
+        LeftRunning if the user leaves, and CancelRequested if ``interruptible`` and the user cancels. In both
+        cases the call is abandoned.
         """
         done = threading.Event()
         results: list[T] = []
@@ -196,7 +200,10 @@ class RunSession:
         return results[0]
 
     def go_on(self) -> None:
-        """Raises LeftRunning or CancelAsked if requested; called before anything new is started."""
+        """Raise LeftRunning or CancelRequested if the user asked to leave or to cancel.
+
+        Call this before starting anything new.
+        """
         if self.mail.leaving:
             raise LeftRunning
         if self.mail.cancelling:
@@ -222,7 +229,7 @@ class RunSession:
         choices: tuple[Choice, ...],
         gate: Gate | None = None,
     ) -> UserAnswer:
-        """Ask a question and wait for a valid answer. Raises LeftRunning and CancelAsked."""
+        """Ask a question and wait for a valid answer. Raises LeftRunning and CancelRequested."""
         self.offer(step, state, sentence, choices, gate)
         while True:
             answer = self.listen(step, 3600.0)
@@ -239,19 +246,19 @@ class RunSession:
         choices: tuple[Choice, ...],
         gate: Gate | None = None,
     ) -> None:
-        """Ask a question without waiting; answers to earlier ones are dropped."""
+        """Ask a question without waiting for the answer. Answers to earlier questions are dropped."""
         self.mail.forget()
         self.change(step, state, sentence, choices, gate=gate)
 
     def acceptable(
         self, step: Step, state: StepState, answer: UserAnswer, choices: tuple[Choice, ...]
     ) -> bool:
-        """Whether the answer is a valid choice; asks for a missing reason, and records valid answers."""
+        """Record the answer and return True if it is a valid choice. If it needs a reason, ask for one."""
         if answer.choice not in choices:
             return False
         if answer.choice in {Choice.SKIP, Choice.BREAK} and not answer.text.strip():
             what = "skip this step" if answer.choice is Choice.SKIP else "break the lock"
-            self.offer(step, state, f"To {what}, say in a few words why; it goes into the record.", choices)
+            self.offer(step, state, f"To {what}, give a short reason for the journal.", choices)
             return False
         self.note("answer", step, choice=answer.choice.value, text=answer.text)
         return True

@@ -13,19 +13,19 @@ from etcdtui.refusals import Refusal
 
 
 class StepOutcome(Exception):
-    """Not an error: ends the present attempt at a step."""
+    """Ends the current attempt at a step. This is not an error."""
 
 
 class Retry(StepOutcome):
-    """The step is tried again."""
+    """The step is to be tried again."""
 
 
 class SameAttempt(Retry):
-    """The command of the present attempt may still run: it is looked for, and not started a second time."""
+    """The current attempt's command may still be running, so look for it instead of starting it again."""
 
 
 class Skipped(StepOutcome):
-    """The user skips the step; the message is the typed reason."""
+    """The user skipped the step. The exception's text is the reason that they typed."""
 
     facts: ClassVar[Mapping[str, Any]] = {"skipped": True}
 
@@ -44,13 +44,9 @@ class Declined(Skipped):
 
 
 class NotNeeded(Skipped):
-    """The step has nothing to do, or can do nothing; the message says why."""
+    """The step has nothing to do, or can do nothing. The exception's text says why."""
 
     facts: ClassVar[Mapping[str, Any]] = {"not_needed": True}
-
-    @property
-    def sentence(self) -> str:
-        return f"Passed over: {self}"
 
 
 class EndRun(StepOutcome):
@@ -62,12 +58,14 @@ class EndRun(StepOutcome):
 
 
 def choices_of(step: Step, *first: Choice) -> tuple[Choice, ...]:
-    """``first``, then skip where the step allows it, then stop."""
-    return (*first, *((Choice.SKIP,) if step.skippable else ()), Choice.STOP)
+    """Return the ``leading`` choices, then SKIP if the step allows it, and then STOP."""
+    if step.skippable:
+        return (*first, Choice.SKIP, Choice.STOP)
+    return (*first, Choice.STOP)
 
 
 def turn(answer: UserAnswer, ending: Ending, sentence: str) -> None:
-    """Raise the outcome that an answer asks for; "keep waiting" and "go" just return."""
+    """Raise the outcome that an answer asks for. For "keep waiting" and "go", simply return."""
     match answer.choice:
         case Choice.RETRY:
             raise Retry
@@ -87,8 +85,10 @@ def stuck(session: RunSession, step: Step, sentence: str) -> NoReturn:
 
 
 def unsure(session: RunSession, step: Step, sentence: str) -> NoReturn:
-    """Ask what to do about a command that may still run. It cannot be skipped, because the next step would
-    run beside it. Raises a StepOutcome."""
+    """Ask what to do about a command that may still be running. Raises a StepOutcome.
+
+    The step cannot be skipped, because the next step would then run alongside the command.
+    """
     answer = session.ask(step, StepState.FAILED, sentence, (Choice.RETRY, Choice.STOP))
     if answer.choice is Choice.RETRY:
         raise SameAttempt if isinstance(step.action, HostJob) else Retry
@@ -96,9 +96,15 @@ def unsure(session: RunSession, step: Step, sentence: str) -> NoReturn:
 
 
 def examined(session: RunSession, step: Step, found: Failure) -> str:
-    """Ask what to do after a failure that was examined, with the choices that are possible. Returns the
-    sentence to continue with; any other choice raises a StepOutcome."""
-    first = (*((Choice.GO,) if found.onward else ()), *((Choice.RETRY,) if found.retry else ()))
+    """Ask what to do after a diagnosed failure, offering only the choices that are possible.
+
+    If the user continues, return the message to record. Any other choice raises a StepOutcome.
+    """
+    first: list[Choice] = []
+    if found.onward:
+        first.append(Choice.GO)
+    if found.retry:
+        first.append(Choice.RETRY)
     answer = session.ask(step, StepState.FAILED, found.sentence, choices_of(step, *first))
     turn(answer, Ending.FAILED, found.sentence)
     return found.onward

@@ -1,4 +1,4 @@
-"""Unfinished jobs: those without an end in their run's record, and their present state on the hosts."""
+"""Find the jobs that have no end in their run's record, and check their current state on the hosts."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class UnfinishedJob:
 
 
 def parse_job(entry: Entry) -> UnfinishedJob | None:
-    """The job that this entry announces; None for any other entry, and for a damaged one."""
+    """Return the job that this entry announces, or None for a damaged entry or any other kind."""
     argv = entry.facts.get("argv")
     if entry.kind != "command" or not entry.text("job") or not isinstance(argv, list):
         return None
@@ -41,9 +41,9 @@ def parse_job(entry: Entry) -> UnfinishedJob | None:
 
 
 def unended(entries: Iterable[Entry]) -> tuple[UnfinishedJob, ...]:
-    """The unfinished jobs of all attempts: the end of one does not end another."""
+    """List the unfinished jobs of all attempts. The end of one attempt does not end another."""
     unfinished: dict[str, UnfinishedJob] = {}
-    last: dict[str, str] = {}  # step -> its last announced job
+    last: dict[str, str] = {}
     for entry in entries:
         if one := parse_job(entry):
             unfinished[one.job.id] = one
@@ -54,15 +54,18 @@ def unended(entries: Iterable[Entry]) -> tuple[UnfinishedJob, ...]:
 
 
 def living(runner_of: RunnerOf, told: Sequence[UnfinishedJob]) -> str:
-    """A sentence about one that is running, or "". Raises Unreachable and its subclasses, CommandFailed."""
+    """Return a message about the first of these jobs that is running, or "" if none is.
+
+    Raises Unreachable and its subclasses, CommandFailed.
+    """
     for one in told:
         if jobs.look(runner_of(one.host), one.job, timeout=ASK).state == "running":
-            return f"The command of “{one.step}” still runs on {one.host}, as the job {one.job.id}."
+            return f"The command of “{one.step}” is still running on {one.host} as job {one.job.id}."
     return ""
 
 
 def known_living(runner_of: RunnerOf, told: Sequence[UnfinishedJob]) -> str:
-    """The same, but an unreachable host counts as not running."""
+    """Work like ``describe_running_job``, but treat a job on an unreachable host as not running."""
     for one in told:
         try:
             said = living(runner_of, (one,))
@@ -75,8 +78,8 @@ def known_living(runner_of: RunnerOf, told: Sequence[UnfinishedJob]) -> str:
 
 @precheck(Refusal.BUSY)
 def none_runs(world: StepContext, told: Sequence[UnfinishedJob]) -> CheckResult:
-    """A check that every job has ended or is gone, according to its host."""
+    """Check that every job has finished or is gone, according to its host."""
     said = living(world.runner, told)
     if said:
-        return CheckResult(False, f"{said} Wait for its end, or end it there.")
-    return CheckResult(True, "No command of the restore runs any more.")
+        return CheckResult(False, f"{said} Wait for it to finish, or stop it on the host.")
+    return CheckResult(True, "No command from the restore is still running.")

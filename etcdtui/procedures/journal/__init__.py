@@ -1,1 +1,1 @@
-"""The append-only record of every run: writing, reading, printing."""
+"""Write and read the append-only record of every run."""

@@ -1,7 +1,7 @@
-"""The parameters of schema 1 that schema 2 stores elsewhere, for scripts that read ``journal --json``. Pure.
+"""Derive the parameters of schema 1 that schema 2 stores elsewhere, for scripts that read ``journal --json``.
 
-The reverse of ``migration``. They are derived for the output and never stored. Their names, such as
-``decided``, are released and cannot change.
+This is the reverse of ``migration``. The values are derived for the output and never stored. Their names,
+such as ``decided``, have been released and cannot change.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ _PLATFORM_FIELDS = (
 
 
 def add_former_fields(kind: str, parameters: Mapping[str, Any]) -> Document:
-    """Parameters of schema 2 and the former ones. A name that both have keeps its present value."""
+    """Return the parameters of schema 2 plus the former ones. A name in both keeps its schema 2 value."""
     complete = dict(parameters)
     decision = _without(parameters, "debug_pods")
     with suppress(AttributeError, LookupError, TypeError, ValueError):  # a damaged record is shown as it is
@@ -75,7 +75,7 @@ def _derive_paths(backup: Document) -> Document:
 
 
 def _derive_offer(decision: Document) -> Document:
-    """The backup that another procedure offers first."""
+    """Derive the fields of the backup that another procedure offers to take first."""
     backup = decision["backup"]
     if backup is None:
         return {}

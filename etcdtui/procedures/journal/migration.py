@@ -1,6 +1,6 @@
-"""Reads the records of released versions: parameters of schema 1, and steps without named facts.
+"""Read the records of earlier releases: parameters in schema 1, and steps without named facts.
 
-Schema 1 kept a run's decision as a map of strings, some of them JSON. Files are never rewritten.
+Schema 1 stored a run's decision as a map of strings, some of them JSON. The files are never rewritten.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ RESTORE_FIELDS: Final = {
 
 
 def migrate_parameters(kind: str, old: Stored) -> Document:
-    """The parameters of schema 1 as schema 2 has them. Raises the errors of parsing a damaged record."""
+    """Convert parameters from schema 1 to schema 2. A damaged record raises the usual parsing errors."""
     pods = dict(pair.split("=") for pair in old.get("debug_pods", "").split(",") if pair)
     return _migrate_decision(kind, old) | {"debug_pods": pods}
 
@@ -83,7 +83,7 @@ def _migrate_backup(old: Stored) -> Document:
 
 
 def _migrate_offer(old: Stored) -> Document:
-    """The backup that another procedure offers first."""
+    """Convert the backup that another procedure offers to take first."""
     offered = {key.removeprefix("backup "): value for key, value in old.items() if key.startswith("backup ")}
     return {"backup": _migrate_backup(offered) if offered else None}
 
@@ -118,12 +118,12 @@ def _migrate_restore(old: Stored) -> Document:
     return decided | {"lost": decided["lost"].removeprefix("Lost is ")}
 
 
-# -- steps without named facts
+# -- Steps without named facts
 
 _REVISION = re.compile(r"\brevision (\d+(?:\u202f\d{3})*)")
 _PATH = re.compile(r"(?<![\w/])/[^\s,;:]+")
 _WATCH = re.compile(r"A watch from (?:revision [\d\u202f]+|before) (.+)")
-_WATCHES: Final = {  # result -> how its sentence continued
+_WATCHES: Final = {  # result -> how its message continued
     "GONE": "was answered with 410 Gone",
     "SILENT": "stayed silent",
     "CHANGES": "was told of changes, and not to list anew",
@@ -136,7 +136,7 @@ _DECLINED: Final = "Skipped: you said no."
 
 
 def facts_in_sentence(sentence: str) -> Mapping[str, Any]:
-    """The facts needed by later steps and by the undo of a restore."""
+    """Parse the facts that later steps, and the undo of a restore, need from a step's message."""
     facts: dict[str, Any] = {"paths": [path.rstrip(".") for path in _PATH.findall(sentence)]}
     if revision := _REVISION.search(sentence):
         facts["revision"] = int("".join(c for c in revision[1] if c.isdigit()))

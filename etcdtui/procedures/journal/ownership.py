@@ -1,4 +1,4 @@
-"""Which runs are of a cluster, also among those recorded under a name that several clusters shared."""
+"""Decide which runs belong to a cluster, even if they were recorded under a name that several shared."""
 
 from __future__ import annotations
 
@@ -22,8 +22,11 @@ _URL = re.compile(r"https?://(?:\[[0-9a-fA-F:]+\]|[\w.-]+):\d+")
 
 
 class ClusterJournal(Journal):
-    """The journal as one cluster sees it. A run under one of its former names becomes its own if the record
-    has the ID of a member. That is saved, because a restore changes all IDs."""
+    """The journal as one cluster sees it.
+
+    A run under one of the cluster's former names is claimed if its record contains the ID of a member. The
+    claim is saved, because a restore changes all IDs.
+    """
 
     def __init__(
         self, directory: Path, config: ClusterConfig, get_members: Callable[[], MemberList | None]
@@ -33,24 +36,30 @@ class ClusterJournal(Journal):
         self._get_members = get_members
 
     def may_own(self, run: RunRecord) -> bool:
-        """Whether the run is under a former name, and nothing shows that it is of another cluster."""
+        """Return whether the run is under a former name, and nothing shows that it is another cluster's."""
         return self.has_former_name(run) and self._identify(run) is not Origin.OTHER
 
     def has_former_name(self, run: RunRecord) -> bool:
         return run.cluster != self._config.name and run.recorded_cluster in self._config.former_names
 
     def list_unclear(self) -> list[RunRecord]:
-        """Runs that this cluster may own and that no other one has claimed, newest first."""
+        """List the runs that may belong to this cluster and that no other one has claimed, newest first."""
         return [run for run in self.runs() if run.cluster == run.recorded_cluster and self.may_own(run)]
 
     def claim(self, run: RunRecord) -> None:
-        """Save that the run is of this cluster, by evidence. On a full disk it is found again next time."""
+        """Save the finding that the run belongs to this cluster.
+
+        If that fails, for example on a full disk, the run is simply identified again next time.
+        """
         with suppress(JournalError):
             self.assign(run.id, *self.read_assigned(run), self._config.name)
 
     def name_adoption(self, run: RunRecord) -> str:
-        """The command that adopts the run. The dashboard's hints have no flags, and without them it would
-        go to the default cluster."""
+        """Return the command that adopts the run.
+
+        It includes the flags that select the cluster. The dashboard's hints normally have none, and the
+        command would then go to the default cluster.
+        """
         config = self._config
         flags = ["--cluster", config.name]
         if config.released_name:
@@ -75,7 +84,7 @@ class ClusterJournal(Journal):
 
 
 def _list_flags(config: ClusterConfig) -> list[str]:
-    """The flags that open a cluster without --cluster."""
+    """List the flags that open a cluster without --cluster."""
     flags = []
     for host in config.hosts:
         user = f"{host.user}@" if host.user else ""
@@ -90,9 +99,9 @@ def _list_flags(config: ClusterConfig) -> list[str]:
 
 
 def identify_run(run: RunRecord, members: MemberList | None) -> Origin:
-    """Compare the IDs and URLs in a run's plan with a cluster's members. Pure.
+    """Compare the IDs and URLs in a run's plan with a cluster's members.
 
-    Only an ID shows that it is this cluster: another one may have the same addresses and host names.
+    Only an ID shows that it is this cluster, because another one may have the same addresses and host names.
     """
     if members is None or not members.members:
         return Origin.UNKNOWN
@@ -107,7 +116,8 @@ def identify_run(run: RunRecord, members: MemberList | None) -> Origin:
 
 
 def _collect_evidence(run: RunRecord) -> tuple[set[int], set[str]]:
-    from etcdtui.procedures.journal.migration import migrate_parameters  # not needed at most starts
+    # rarely needed at startup
+    from etcdtui.procedures.journal.migration import migrate_parameters
 
     try:
         decision = run.parameters if run.schema >= SCHEMA else migrate_parameters(run.kind, run.parameters)

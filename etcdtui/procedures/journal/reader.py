@@ -1,4 +1,4 @@
-"""Reading of the journal: runs, their steps, and whether they are still running."""
+"""Read the journal: runs, their steps, and whether they are still running."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ from etcdtui.model.hints import name_command
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Ending, StepState
 
-TAIL = 16 * 1024  # characters of output kept for one command
-SCHEMA = 2  # of the parameters in a header; ``migration`` reads those of 1
+TAIL = 16 * 1024  # how much of one command's output is kept
+SCHEMA = 2  # of the parameters in a header; ``migration`` reads version 1
 
 
 class JournalError(EtcdTuiError):
@@ -30,7 +30,7 @@ class JournalError(EtcdTuiError):
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """One line. ``kind`` determines its other facts."""
+    """One line of a record. Its ``kind`` determines which facts it has."""
 
     run: str
     at: float
@@ -45,7 +45,7 @@ class Entry:
 
 @dataclass(frozen=True, slots=True)
 class PlannedStep:
-    """A step as planned when the run began."""
+    """A step as it was planned when the run started."""
 
     key: str
     title: str
@@ -55,7 +55,7 @@ class PlannedStep:
 
 @dataclass(frozen=True, slots=True)
 class Header:
-    """The first entry of a record: all that rebuilds the plan."""
+    """The first entry of a record, with everything that is needed to rebuild the plan."""
 
     procedure: str
     cluster: str
@@ -63,7 +63,7 @@ class Header:
     parameters: dict[str, Any]
     steps: tuple[PlannedStep, ...]
     reasons: tuple[str, ...] = ()
-    id: str = ""  # the name of the file counts
+    id: str = ""  # ignored when reading; the file name is authoritative
     schema: int = 1
 
 
@@ -75,24 +75,25 @@ class RunRecord:
     kind: str
     cluster: str
     title: str
-    parameters: Mapping[str, Any]  # as stored; ``registry.rebuild`` makes the decision of them
+    # as stored; ``registry.rebuild_procedure`` turns them into the decision
+    parameters: Mapping[str, Any]
     steps: tuple[PlannedStep, ...]
     began: float
     who: Who
     version: str
     entries: tuple[Entry, ...]
     path: Path
-    torn: int = 0  # lines that could not be read
+    torn: int = 0
     schema: int = SCHEMA
 
     @property
     def recorded_cluster(self) -> str:
-        """The cluster's name in the file; ``cluster`` is its present one."""
+        """The cluster's name as recorded in the file. ``cluster`` is its current name."""
         return next((e.text("cluster") for e in self.entries if e.kind == "header"), self.cluster)
 
     @property
     def ending(self) -> Ending | None:
-        """How the run ended; None while it has not."""
+        """How the run ended, or None if it has not ended."""
         for entry in reversed(self.entries):
             if entry.kind == "finished":
                 with suppress(ValueError):
@@ -103,7 +104,7 @@ class RunRecord:
 
     @property
     def sentence(self) -> str:
-        """The final sentence, or that of the last step; not a question that was answered."""
+        """The final message, or else that of the last step. A question that was answered does not count."""
         answered = set()
         for entry in reversed(self.entries):
             sentence = entry.text("sentence") if entry.kind in {"finished", "state"} else ""
@@ -115,29 +116,32 @@ class RunRecord:
 
     @property
     def abandoned(self) -> str:
-        """The reason given for abandoning the run; empty if it was not."""
+        """The reason given for abandoning the run, or "" if it was not abandoned."""
         return next((e.text("reason") for e in reversed(self.entries) if e.kind == "abandoned"), "")
 
     @property
     def tidied(self) -> bool:
-        """Whether all job records of an abandoned run are deleted from the hosts."""
+        """Whether all job records of an abandoned run have been deleted from the hosts."""
         return any(entry.kind == "tidied" for entry in self.entries)
 
     @property
     def unfinished(self) -> bool:
-        """Whether the run has no end: interrupted, or still running (see ``alive``)."""
+        """Whether the run has no end, because it was interrupted or is still running (see ``is_alive``)."""
         return self.ending is None and not self.abandoned
 
     @property
     def resumable(self) -> bool:
-        """Whether the run was interrupted or stopped, and no process runs it now."""
+        """Whether the run was interrupted or stopped, and no process is running it now."""
         left = self.unfinished or (self.ending is Ending.STOPPED and not self.abandoned)
         return left and not self.alive
 
     @property
     def retriable(self) -> bool:
-        """Whether a failed run can be tried again: it failed in local work, which detects completed parts, or
-        its kind must not be left half done."""
+        """Whether a failed run can be tried again.
+
+        That is the case if it failed in local work, which detects what is already done, or if its kind must
+        not be left half done.
+        """
         step = self.last_step
         worked = {entry.step for entry in self.entries if entry.kind == "work"}
         failed = self.ending is Ending.FAILED and not self.abandoned
@@ -145,12 +149,12 @@ class RunRecord:
 
     @property
     def half_done(self) -> bool:
-        """Whether it failed and left the cluster half changed: the next start asks about it."""
+        """Whether the run failed and left the cluster half changed. The next start asks about such a run."""
         return self.retriable and get_kind(self.kind).attended
 
     @property
     def alive(self) -> bool:
-        """Whether the run's process is alive, by its lock on the file, else by its PID."""
+        """Whether the run's process is alive, judging by its lock on the file, or else by its PID."""
         if not self.unfinished:
             return False
         locked = _locked(self.path)
@@ -173,17 +177,17 @@ class RunRecord:
         return next((step for step in self.steps if step.key == key), None)
 
     def number(self, key: str) -> int:
-        """The position of a step, from 1; 0 if unknown."""
+        """Return the position of a step, counting from 1, or 0 if it is unknown."""
         return next((n for n, step in enumerate(self.steps, 1) if step.key == key), 0)
 
     @property
     def last(self) -> float:
-        """Time of the last entry, epoch seconds."""
+        """The time of the last entry, in epoch seconds."""
         return self.entries[-1].at if self.entries else self.began
 
 
 def read(path: Path) -> RunRecord | None:
-    """Parse a record file; None if it has no header. Raises JournalError."""
+    """Parse a record file. Return None if it has no valid header. Raises JournalError."""
     try:
         lines = path.read_bytes().split(b"\n")
     except FileNotFoundError as exc:
@@ -207,7 +211,8 @@ def read(path: Path) -> RunRecord | None:
         return None
     latest = next(e for e in reversed(entries) if e.kind in {"header", "resumed"})
     try:
-        plan, who = msgspec.convert(header.facts, Header), msgspec.convert(latest.facts, Who)
+        plan = msgspec.convert(header.facts, Header)
+        who = msgspec.convert(latest.facts, Who)
     except msgspec.ValidationError:
         return None
     return RunRecord(
@@ -224,14 +229,14 @@ def _entry(run: str, line: bytes) -> Entry | None:
     try:
         raw = json.loads(line)
         facts = {k: v for k, v in raw.items() if k not in {"at", "kind", "step"}}
-        time.localtime(raw["at"])  # a time that cannot be shown is none
+        time.localtime(raw["at"])  # reject a time that cannot be displayed
         return Entry(run, float(raw["at"]), str(raw["kind"]), str(raw.get("step", "")), facts)
     except (ArithmeticError, AttributeError, KeyError, OSError, TypeError, ValueError):
         return None
 
 
 def _locked(path: Path) -> bool | None:
-    """Whether another process is writing the record, by its lock; None without support for locks."""
+    """Return whether a process holds the lock on the record, or None if that cannot be determined."""
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     except OSError:
@@ -248,5 +253,5 @@ def _locked(path: Path) -> bool | None:
 
 
 def words(exc: OSError) -> str:
-    """The system's message, without number and path."""
+    """Return the system's message for an error, without its number and path."""
     return exc.strerror or str(exc)

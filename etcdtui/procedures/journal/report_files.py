@@ -1,4 +1,4 @@
-"""Files with text for people in the state folder: incidents, plans, reports."""
+"""Save text for people in the state directory: incident reports, plans and other reports."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from etcdtui.procedures.journal.reader import words
 def keep(
     directory: Path, cluster: str, text: str, now: float, *, what: str = "incident", suffix: str = "md"
 ) -> Path:
-    """Write it to a file that only its owner can read; returns the path. Raises EtcdTuiError."""
+    """Write ``text`` to a new file that only its owner can read, and return the path. Raises EtcdTuiError."""
     stem = re.sub(r"[^A-Za-z0-9_-]+", "-", cluster)[:60].strip("-") or "cluster"
     name = f"{stem}-{time.strftime('%Y%m%d-%H%M%S', time.localtime(now))}"
     try:
@@ -25,14 +25,14 @@ def keep(
             file.write(text)
     except OSError as exc:
         raise EtcdTuiError(
-            f"The {what} cannot be written into {directory} on this machine: {words(exc)}.",
-            "Make room there, or give etcdtui a folder it may write to (XDG_STATE_HOME).",
+            f"The {what} cannot be written to {directory} on this machine: {words(exc)}.",
+            "Free some space there, or set XDG_STATE_HOME to a writable directory.",
         ) from exc
     return path
 
 
 def _new(directory: Path, name: str, suffix: str) -> tuple[Path, int]:
-    """Create a file that did not exist before."""
+    """Create a file that did not exist before, and return its path and descriptor."""
     number = 1
     while True:
         path = directory / (f"{name}.{suffix}" if number == 1 else f"{name}-{number}.{suffix}")

@@ -1,7 +1,7 @@
-"""Writing of the journal: one append-only file of JSON lines for each run of a procedure.
+"""Write the journal: one append-only file of JSON lines for each run of a procedure.
 
-A line is on the disk before the command that it announces runs. Wherever the program is interrupted, the file
-shows how far it came; an incomplete last line is skipped when reading.
+A line is on disk before the command that it announces runs. Wherever the program is interrupted, the file
+shows how far it got. An incomplete last line is skipped when reading.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ class Recorded(Protocol):
 
 
 class Record:
-    """The open file of one run. Every ``write`` is on the disk when it returns. Raises JournalError."""
+    """The open file of one run. Every ``write`` is on disk when it returns. Raises JournalError."""
 
     def __init__(self, path: Path, run: str, descriptor: int) -> None:
         self.path = path
@@ -63,7 +63,10 @@ class Record:
 
     def write(self, at: float, kind: str, step: str = "", **facts: Any) -> Entry:
         entry = Entry(self._run, at, kind, step, {k: without_secrets(v) for k, v in facts.items()})
-        line = {"at": round(at, 3), "kind": kind} | ({"step": step} if step else {}) | dict(entry.facts)
+        line: dict[str, Any] = {"at": round(at, 3), "kind": kind}
+        if step:
+            line["step"] = step
+        line.update(entry.facts)
         self._append(json.dumps(line, ensure_ascii=False).encode("utf-8", "replace") + b"\n")
         return entry
 
@@ -84,7 +87,7 @@ class Record:
 
 
 class Journal:
-    """The folder of all records."""
+    """The directory that holds all records."""
 
     def __init__(self, directory: Path | None = None) -> None:
         self.directory = directory or state_directory() / "journal"
@@ -92,8 +95,8 @@ class Journal:
     def begin(self, procedure: Recorded, now: float) -> tuple[Record, RunRecord]:
         """Open the record of a procedure: a new one, or that of an interrupted run to resume.
 
-        The returned run contains the entries so far. Raises JournalError, and NotAllowed if another process
-        runs it, or another run of an exclusive kind.
+        The returned run contains the entries so far. Raises JournalError. Raises NotAllowed if another
+        process is running it, or if its kind is exclusive and another run of that kind is active.
         """
         header = procedure.header()
         if not get_kind(header.procedure).exclusive or os.path.exists(self._path(procedure.id)):
@@ -120,7 +123,7 @@ class Journal:
             elif known.abandoned:
                 raise NotAllowed(
                     f"{known.title!r} was abandoned: {known.abandoned}",
-                    "Plan it again.",
+                    "Make a new plan.",
                     code=Refusal.RUN_ENDED,
                 )
             else:
@@ -131,7 +134,7 @@ class Journal:
             raise
 
     def abandon(self, run: str, reason: str, now: float) -> None:
-        """Mark an interrupted run as abandoned. Raises JournalError, NotAllowed if it still runs."""
+        """Mark an interrupted run as abandoned. Raises JournalError, or NotAllowed if it is still running."""
         record = self._open(self._path(run), run, create=False)
         try:
             record.write(now, "abandoned", reason=reason, **asdict(myself()))
@@ -139,7 +142,7 @@ class Journal:
             record.close()
 
     def tidied(self, run: str, now: float) -> None:
-        """Record that no job records of an abandoned run remain on hosts. Raises as ``abandon``."""
+        """Record that no job records of an abandoned run remain on the hosts. Raises like ``abandon``."""
         record = self._open(self._path(run), run, create=False)
         try:
             record.write(now, "tidied")
@@ -147,16 +150,20 @@ class Journal:
             record.close()
 
     def read(self, run: str) -> RunRecord:
-        """One run. Raises JournalError if it is missing or unreadable."""
+        """Read one run. Raises JournalError if it is missing or unreadable."""
         path = self._path(run)
         found = read(path)
         if found is None:
-            raise JournalError(f"{path} holds no record of a procedure.", "It may be of another program.")
+            raise JournalError(
+                f"{path} is not the record of a procedure.", "Another program may have written it."
+            )
         return self._attribute(found)
 
     def assign(self, run: str, *clusters: str) -> None:
-        """Note the present names of a run's cluster, beside the record: earlier versions may still read or
-        write that. Raises JournalError."""
+        """Save the current names of a run's cluster. Raises JournalError.
+
+        They go into a separate file, because earlier versions may still read or write the record itself.
+        """
         path = self._path(run).with_suffix(_ASSIGNMENT)
         try:
             descriptor, temporary = tempfile.mkstemp(dir=self.directory, prefix=".")
@@ -167,7 +174,10 @@ class Journal:
             raise _unwritable(path, exc) from exc
 
     def read_assigned(self, run: RunRecord) -> tuple[str, ...]:
-        """The names that ``assign`` noted. A cluster has several if its routes are not known to be one."""
+        """Return the names that ``assign_clusters`` saved.
+
+        A cluster has several names if it is reached by routes that are not known to lead to the same one.
+        """
         try:
             names = json.loads(run.path.with_suffix(_ASSIGNMENT).read_bytes())
         except (OSError, ValueError):
@@ -175,12 +185,12 @@ class Journal:
         return tuple(map(str, names)) if isinstance(names, list) else ()
 
     def _attribute(self, run: RunRecord) -> RunRecord:
-        """The run under the present name of its cluster."""
+        """Return the run under the current name of its cluster."""
         names = self.read_assigned(run)
         return replace(run, cluster=names[-1]) if names else run
 
     def runs(self, cluster: str | None = None) -> list[RunRecord]:
-        """All runs, newest first; unreadable files are skipped."""
+        """List all runs, newest first. Unreadable files are skipped."""
         found: list[RunRecord] = []
         for path in self._files():
             with suppress(JournalError):
@@ -191,7 +201,7 @@ class Journal:
         return sorted(found, key=lambda r: (r.began, r.id), reverse=True)
 
     def entries(self, cluster: str | None = None) -> Iterator[Entry]:
-        """Every line of every run, oldest first."""
+        """Yield every entry of every run, oldest first."""
         lines = [entry for run in self.runs(cluster) for entry in run.entries]
         yield from sorted(lines, key=lambda e: e.at)
 
@@ -205,7 +215,7 @@ class Journal:
 
     def _path(self, run: str) -> Path:
         if not _ID.match(run):
-            raise JournalError(f"{run!r} is no name of a procedure.", f"List them: {name_command('journal')}")
+            raise JournalError(f"{run!r} is not a valid run ID.", f"List the runs: {name_command('journal')}")
         return self.directory / f"{run}.jsonl"
 
     def _open(self, path: Path, run: str, *, create: bool = True) -> Record:
@@ -227,8 +237,8 @@ class Journal:
         except BlockingIOError as exc:
             record.close()
             raise NotAllowed(
-                f"The procedure {run} is run by another etcdtui on this machine right now.",
-                "Go on there, or end that one first.",
+                f"The procedure {run} is being run by another etcdtui on this machine right now.",
+                "Continue it there, or stop that process first.",
                 code=Refusal.BUSY,
             ) from exc
         except OSError as exc:
@@ -240,20 +250,23 @@ class Journal:
 
 
 def refuse_second_run(runs: Iterable[RunRecord], kind: str, now: float) -> None:
-    """Raises NotAllowed if one of ``runs`` is of this kind and alive."""
+    """Raise NotAllowed if one of ``runs`` is of this kind and still running."""
     for run in runs:
         if run.kind == kind and run.alive:
             who = f"{clean(str(run.who))}, process {run.who.pid}"
             raise NotAllowed(
-                f"{who}, is at it already: “{clean(run.title)}” began {age(now - run.began)} ago.",
-                "Wait for its end, or end that one first.",
+                f"“{clean(run.title)}” is already running, started {age(now - run.began)} ago by {who}.",
+                "Wait for it to finish, or stop it first.",
                 code=Refusal.BUSY,
             )
 
 
 @contextmanager
 def _lock_folder(directory: Path) -> Iterator[None]:
-    """Without a lock where the file system has none. An unusable folder is reported by the record."""
+    """Lock the journal directory if the filesystem supports that.
+
+    Errors are ignored here. Opening the record reports an unusable directory.
+    """
     with ExitStack() as stack:
         with suppress(OSError):
             directory.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -264,7 +277,10 @@ def _lock_folder(directory: Path) -> Iterator[None]:
 
 
 def _lock(descriptor: int) -> None:
-    """Lock the record. A reader may hold the lock for an instant; some file systems support no locks."""
+    """Lock the record, retrying briefly because a reader may hold the lock for an instant.
+
+    Nothing happens on a filesystem that does not support locks.
+    """
     for last in (False, False, False, True):
         try:
             return fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -288,7 +304,7 @@ def _sync_folder(directory: Path) -> None:
 
 
 def without_secrets(value: Any) -> Any:
-    """Replace anything that looks like a key, a password or a token; also within lists and mappings."""
+    """Replace anything that looks like a key, a password or a token, including inside lists and mappings."""
     if isinstance(value, str):
         return _SECRETS.sub(lambda m: f"{m['before'] or ''}…", value)
     if isinstance(value, Mapping):
@@ -300,9 +316,9 @@ def without_secrets(value: Any) -> Any:
 
 def _unwritable(path: Path, exc: OSError) -> JournalError:
     if exc.errno in {errno.ENOSPC, errno.EDQUOT}:
-        what, hint = "this machine's disk is full", "Make room there, then start again."
+        what, hint = "this machine's disk is full", "Free some space, then start again."
     else:
-        what, hint = words(exc), "Give etcdtui a folder it may write to (XDG_STATE_HOME), then start again."
+        what, hint = words(exc), "Set XDG_STATE_HOME to a writable directory, then start again."
     return JournalError(
-        f"The record {path} cannot be written: {what}. Nothing runs that is not recorded first.", hint
+        f"The record {path} cannot be written: {what}. Nothing runs unless it is recorded first.", hint
     )

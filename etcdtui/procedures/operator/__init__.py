@@ -1,1 +1,1 @@
-"""Waiting for the operators of the static pods, for every procedure that depends on them."""
+"""Wait for the static pod operators, for every procedure that depends on them."""

@@ -1,8 +1,9 @@
-"""The one way in which a step waits for an operator.
+"""Wait for an operator. Every step that depends on one uses this module.
 
-The etcd operator's status has no time of writing. After a restore it is that of the backup, and after an
-outage of the API the operator does nothing for minutes. So a status counts only once the operator has renewed
-its lease during the wait, which begins after the procedure's last change. No clocks are compared.
+The etcd operator's status does not say when it was written. After a restore it is the status from the backup,
+and after an API outage the operator does nothing for minutes. A status therefore counts only once the
+operator has renewed its lease during the wait, which starts after the procedure's last change. No clocks are
+compared.
 """
 
 from __future__ import annotations
@@ -21,29 +22,30 @@ from etcdtui.procedures.engine.procedure import Check, Goal, KubernetesApi, Step
 from etcdtui.text import age, clean
 
 StatusGoal = Callable[[StepContext, Mapping[str, Any]], CheckResult]
-"""Judges the operator's resource."""
+"""Evaluates the operator's resource."""
 
 ROLLOUT_TIMEOUT = 3600.0  # seconds; every member is restarted, often several times
 USUAL_ROLLOUT_SECONDS = 900.0
 # The operator renews its lease every 26 s, and its conditions were seen to lag by up to 100 s.
 STEADY_RENEWALS = 5
-STEADY_SECONDS = 120.0  # suffices instead: without a readable lease, or on one node, where renewals are rare
+# This long is enough instead if the lease is unreadable, or on a single node, where renewals are rare.
+STEADY_SECONDS = 120.0
 MAX_CONDITIONS_SHOWN = 2
 
 SILENT = (
-    "Waiting for the etcd operator to renew its lease, because its status may be from before the last "
-    "change. After an outage of the API it needs about 3 minutes."
+    "Waiting for the etcd operator to renew its lease, because its status may predate the last "
+    "change. After an API outage, that takes about 3 minutes."
 )
-# These stop a rollout. All others only describe the members and nodes that it has not reached yet.
+# These stop a rollout. All other conditions only describe members and nodes that it has not reached yet.
 _BLOCKING = ("RevisionController", "NodeInstaller", "InstallerPod", "ClusterMember", "EtcdCertSigner")
 
 
 class OperatorWait:
-    """A check that keeps state between polls; one instance serves one step.
+    """A check that keeps state between polls. Use one instance for each step.
 
-    ``goal`` judges the status, and ``members`` is a check of etcd itself, which needs no operator. With
-    ``steady`` both must hold until the operator has had time to begin another rollout. ``path`` may name the
-    resource of another operator, whose ``goal`` must then tell a new status by its revision.
+    ``goal`` evaluates the operator's status. ``members`` is a check of etcd itself, which does not depend on
+    the operator. With ``steady``, both must hold until the operator has had time to start another rollout.
+    ``path`` may name another operator's resource; ``goal`` must then recognise a new status by its revision.
     """
 
     def __init__(
@@ -57,17 +59,17 @@ class OperatorWait:
         self._goal, self._members, self._steady, self._path = goal, members, steady, path
         self._last_renewal: float | None = None
         self._has_lease = path == ETCD  # until the API says otherwise
-        self._renewals = 0  # since the wait began, or the API last failed
+        self._renewals = 0  # since the wait started or the API last failed
         self._holds_since: tuple[int, float] | None = None  # in renewals, and in epoch seconds
 
     @property
     def is_operator_working(self) -> bool:
-        """Whether it has renewed its lease during this wait. Without a lease to read, it is assumed to."""
+        """Whether the operator has renewed its lease during this wait. True if there is no lease to read."""
         return self._renewals > 0 or not self._has_lease
 
     def as_goal(self, timeout: float = ROLLOUT_TIMEOUT) -> Goal:
         alternatives = (
-            f"If nothing moves, read the operator's log: {LOG_COMMAND}" if self._path == ETCD else ""
+            f"If there is no progress, read the operator's log: {LOG_COMMAND}" if self._path == ETCD else ""
         )
         return Goal(self, timeout, USUAL_ROLLOUT_SECONDS, alternatives)
 
@@ -85,7 +87,7 @@ class OperatorWait:
     def _judge(self, context: StepContext, members: CheckResult) -> CheckResult:
         api = context.objects()
         if self._path == ETCD:
-            self._count_renewal(api)  # first: the status must not be older than the renewal
+            self._count_renewal(api)  # first, so that the status is not older than the renewal
         resource = api.get(self._path)
         if not self.is_operator_working:
             return CheckResult(False, _join(members.reason, SILENT))
@@ -110,13 +112,15 @@ class OperatorWait:
     def _has_held(self, now: float) -> bool:
         if self._holds_since is None:
             self._holds_since = (self._renewals, now)
-        renewals, seconds = self._renewals - self._holds_since[0], now - self._holds_since[1]
+        renewals_at_start, started_at = self._holds_since
+        renewals = self._renewals - renewals_at_start
+        seconds = now - started_at
         worked_meanwhile = renewals > 0 or not self._has_lease
         return renewals >= STEADY_RENEWALS or (worked_meanwhile and seconds >= STEADY_SECONDS)
 
 
 def read_optional(api: KubernetesApi, path: str) -> Mapping[str, Any]:
-    """An object; empty if this release has none, or this login may not read it."""
+    """Return an object, or an empty mapping if this release has none or this login may not read it."""
     try:
         return api.get(path)
     except (Forbidden, NotFound):
@@ -135,7 +139,7 @@ def _quote_conditions(resource: Mapping[str, Any]) -> str:
 
 
 def _advise(view: ClusterView) -> str:
-    """The next step for the two obstacles that never end by themselves."""
+    """Return the next step for the two obstacles that never clear by themselves, or ""."""
     facts = view.api.current(view.now, FRESH_API)
     if facts is None:
         return ""
@@ -143,7 +147,7 @@ def _advise(view: ClusterView) -> str:
         return f"For now {dead_target.state}. {dead_target.step}"
     health = judge(view)
     if health.nodes and is_guard_blocking(facts, health):
-        return f"The quorum guard blocks it. To turn that off: {GUARD_OFF_COMMAND}"
+        return f"The quorum guard is blocking it. To turn the quorum guard off: {GUARD_OFF_COMMAND}"
     return ""
 
 

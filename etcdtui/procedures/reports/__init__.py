@@ -1,1 +1,1 @@
-"""Runs and incidents as text for people."""
+"""Format runs and incidents as text for people."""

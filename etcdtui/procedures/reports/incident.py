@@ -1,5 +1,8 @@
-"""Incident report in Markdown: when findings appeared and ended, commands with their results, procedures, the
-figures over time, and the present state. Pure; secrets are removed."""
+"""Write an incident report in Markdown, with secrets removed. This module does no I/O.
+
+The report shows the current state, when findings appeared and cleared, the metrics over time, the procedures
+that ran, and commands with their results.
+"""
 
 from __future__ import annotations
 
@@ -26,30 +29,31 @@ from etcdtui.text import age, clean, clean_lines, counted, grouped, size
 if TYPE_CHECKING:
     from etcdtui.monitoring.command_log import CommandRecord
 
-KEPT = 1000  # most events of findings that are kept
-BACK = 24 * 3600.0  # seconds; procedures active within them belong to an incident
-RUNS = 20  # most procedures in a report, the newest
-PERIODS = (10, 30, 60, 120)  # seconds in a row of figures: the first that gives at most ROWS
+KEPT = 1000
+BACK = 24 * 3600.0  # procedures that were active this recently are included
+RUNS = 20  # the newest ones
+# The time that one row of metrics covers. The first period that fits in MAX_METRIC_ROWS rows is used.
+PERIODS = (10, 30, 60, 120)
 ROWS = 30
-ROOM = 300  # longest cell or sentence, in characters
+ROOM = 300  # of a cell or a sentence
 
 
 class Timeline:
-    """When findings appeared and ended while the program runs; the oldest events are dropped."""
+    """Records when findings appear and clear while etcdtui runs. The oldest events are dropped."""
 
     def __init__(self, kept: int = KEPT) -> None:
         self._happenings: deque[Happening] = deque(maxlen=kept)
         self._there: dict[str, Finding] = {}
-        self.since: float | None = None  # epoch seconds of the first call
+        self.since: float | None = None  # epoch seconds of the first update
         self.forgotten = 0
 
     @property
     def happenings(self) -> tuple[Happening, ...]:
-        """Oldest first."""
+        """The events, oldest first."""
         return tuple(self._happenings)
 
     def take(self, at: float, findings: Sequence[Finding]) -> None:
-        """Compare the present findings with the previous ones. A changed severity counts as a new finding."""
+        """Record how the findings differ from the previous ones. A changed severity counts as a new one."""
         if self.since is None:
             self.since = at
         now = {finding.key: finding for finding in findings}
@@ -63,13 +67,14 @@ class Timeline:
         self._there = now
 
     def _add(self, happening: Happening) -> None:
-        self.forgotten += len(self._happenings) == self._happenings.maxlen
+        if len(self._happenings) == self._happenings.maxlen:
+            self.forgotten += 1
         self._happenings.append(happening)
 
 
 @dataclass(frozen=True, slots=True)
 class Incident:
-    """The content of a report at one instant; ``since`` is when monitoring started."""
+    """The contents of a report at one instant. ``since`` is when monitoring started."""
 
     view: ClusterView
     health: ClusterHealth
@@ -81,13 +86,13 @@ class Incident:
 
 
 def markdown(incident: Incident, runs: Iterable[RunRecord]) -> str:
-    """The complete text. ``runs`` are those of the journal, newest first."""
+    """Return the complete report. ``runs`` are those in the journal, newest first."""
     view = incident.view
     recent = [run for run in runs if view.now - run.last <= BACK][:RUNS]
     lines = [
         f"# Incident on {_words(view.name)}",
         "",
-        f"Written {_clock(view.now)} by etcdtui {__version__}, which has looked at the cluster since "
+        f"Written {_clock(view.now)} by etcdtui {__version__}, which has monitored the cluster since "
         f"{_clock(incident.since)}.",
         "",
         *_state(incident),
@@ -102,7 +107,7 @@ def markdown(incident: Incident, runs: Iterable[RunRecord]) -> str:
 def _state(incident: Incident) -> Iterator[str]:
     view, health = incident.view, incident.health
     yield from (
-        "## How it is now",
+        "## Current state",
         "",
         f"**{headline(health, incident.findings)[0]}.** {_words(health.sentence)}",
         "",
@@ -115,7 +120,7 @@ def _state(incident: Incident) -> Iterator[str]:
     api = view.api.value
     if api is not None and api.version:
         problem = view.api.problem
-        old = f", but the API: {_words(problem.message)}" if problem else ""
+        old = f", but the API is failing: {_words(problem.message)}" if problem else ""
         yield from ("", f"OpenShift {_words(api.version)}{old}.")
     yield ""
     for finding in incident.findings:
@@ -145,26 +150,26 @@ def _timeline(incident: Incident, runs: Sequence[RunRecord]) -> Iterator[str]:
     if chart_lines:
         yield from (*_fenced(chart_lines), "")
     if incident.forgotten:
-        yield from (f"({counted(incident.forgotten, 'older line')} forgotten.)", "")
+        yield from (f"({counted(incident.forgotten, 'older line')} dropped.)", "")
     for happening in incident.happenings:
         finding = happening.finding
-        how = f"**{finding.severity.value}**" if happening.came else "over"
+        how = f"**{finding.severity.value}**" if happening.came else "cleared"
         text = finding.sentence
         if happening.came and finding.evidence:
             text = f"{text} {finding.evidence}"
         yield f"- {_clock(happening.at)}  {how}: {_words(text, 1000)}"
     if not incident.happenings:
-        yield "Nothing was found."
+        yield "No findings."
     yield ""
 
 
 def _figures(incident: Incident) -> Iterator[str]:
-    """What the graphs show, as tables."""
+    """Yield the data of the graphs as tables."""
     history, now = incident.view.history, incident.view.now
     if (began := history.began) is None:
         return
     period = next((one for one in PERIODS if now - began <= one * ROWS), PERIODS[-1])
-    yield from ("## Figures", "", f"Each row has the highest values of {age(period)}.", "")
+    yield from ("## Metrics", "", f"Each row shows the highest values within {age(period)}.", "")
     if history.events:
         yield from (f"- {_clock(event.at)}  {_words(describe_event(event))}" for event in history.events)
         yield ""
@@ -188,7 +193,7 @@ def _figures(incident: Incident) -> Iterator[str]:
 def _procedures(runs: Sequence[RunRecord], now: float) -> Iterator[str]:
     yield from ("## What was done", "")
     if not runs:
-        yield from (f"No procedure was at work in the last {age(BACK)}.", "")
+        yield from (f"No procedure ran in the last {age(BACK)}.", "")
     for run in reversed(runs):
         yield from (f"### {_words(run.title)}", "", *_fenced(in_full(run)), "")
 
@@ -200,7 +205,7 @@ def _commands(commands: Sequence[CommandRecord]) -> Iterator[str]:
 
 def _command(command: CommandRecord) -> str:
     if command.seconds is None:
-        how = "runs on"
+        how = "still running"
     else:
         code = "no exit code" if command.status is None else f"exit {command.status}"
         how = f"{code} after {command.seconds:.1f} s"
@@ -211,7 +216,7 @@ def _command(command: CommandRecord) -> str:
 
 
 def _fenced(lines: Iterable[str]) -> list[str]:
-    """A fenced text block without secrets; the fence is longer than any in it."""
+    """Return a fenced code block without secrets. The fence is longer than any run of backticks in it."""
     told = clean_lines(without_secrets("\n".join(lines)), 4000)
     longest = max((len(run) for line in told for run in re.findall("`+", line)), default=0)
     fence = "`" * max(3, longest + 1)
@@ -219,7 +224,7 @@ def _fenced(lines: Iterable[str]) -> list[str]:
 
 
 def _words(foreign: str, limit: int = ROOM) -> str:
-    """Foreign text escaped for a line of Markdown."""
+    """Escape untrusted text for a line of Markdown, and remove its secrets."""
     return re.sub(r"([\\`*_{}\[\]<>#|~!&])", r"\\\1", clean(without_secrets(foreign), limit))
 
 

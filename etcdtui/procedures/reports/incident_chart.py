@@ -1,4 +1,4 @@
-"""Text chart of an incident: one row for each finding and procedure, 76 columns. Pure."""
+"""A text chart of an incident, 76 columns wide, with one row for each finding and each procedure."""
 
 from __future__ import annotations
 
@@ -13,15 +13,16 @@ from etcdtui.text import clean
 if TYPE_CHECKING:
     from etcdtui.procedures.journal.reader import RunRecord
 
-LABEL, BAR = 40, 35  # cells
-SHORT = 600.0  # seconds; a shorter time span shows seconds on its axis
-ROWS = 12  # at most; the list below the chart has all
+LABEL = 40  # cells
+BAR = 35  # cells
+SHORT = 600.0  # the axis of a shorter chart shows seconds
+ROWS = 12  # the list below the chart is complete
 TOLD = (Severity.CRITICAL, Severity.WARNING)
 
 
 @dataclass(frozen=True, slots=True)
 class Happening:
-    """A finding appeared or ended. ``at`` is epoch seconds."""
+    """A finding appeared or cleared. ``at`` is in epoch seconds."""
 
     at: float
     came: bool
@@ -29,7 +30,7 @@ class Happening:
 
 
 def chart(happenings: Sequence[Happening], runs: Sequence[RunRecord], since: float, now: float) -> list[str]:
-    """From the first finding until now; empty if there is none."""
+    """Draw the chart from the first finding until now. Return no lines if there was no finding."""
     troubles = list(_troubles(happenings, now))[:ROWS]
     if not troubles:
         return []
@@ -45,21 +46,26 @@ def chart(happenings: Sequence[Happening], runs: Sequence[RunRecord], since: flo
 
 
 def _troubles(happenings: Sequence[Happening], now: float) -> Iterator[tuple[str, float, float]]:
-    """Each finding with its start and end, in order of appearance. As mere advice it has ended."""
+    """Yield each finding with its start and end, in order of appearance.
+
+    A finding that has dropped to mere advice counts as ended.
+    """
     there: dict[str, int] = {}
     troubles: list[tuple[str, float, float]] = []
     for one in happenings:
-        key, told = one.finding.key, one.came and one.finding.severity in TOLD
+        key = one.finding.key
+        told = one.came and one.finding.severity in TOLD
         if told and key not in there:
             there[key] = len(troubles)
             troubles.append((one.finding.sentence, one.at, now))
         elif not told and (place := there.pop(key, None)) is not None:
-            troubles[place] = (troubles[place][0], troubles[place][1], one.at)
+            label, started_at, _ = troubles[place]
+            troubles[place] = (label, started_at, one.at)
     yield from troubles
 
 
 def _axis(began: float, now: float) -> str:
-    """The time at both ends and in the middle."""
+    """Draw the axis, with the time at both ends and in the middle."""
     clock = "%H:%M:%S" if now - began < SHORT else "%H:%M"
     first, middle, last = (time.strftime(clock, time.localtime(at)) for at in (began, (began + now) / 2, now))
     return " " * (LABEL + 1) + first + middle.center(BAR - len(first) - len(last)) + last

@@ -1,4 +1,4 @@
-"""Runs as lines for people: the output of ``etcdtui journal``. Foreign text is cleaned."""
+"""Format runs as lines for people, as ``etcdtui journal`` prints them. Untrusted text is sanitised."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ from etcdtui.text import clean, clean_lines, counted
 def lines(
     journal: Journal, run_id: str | None, *, cluster: str | None = None, as_json: bool = False
 ) -> Iterator[str]:
-    """The runs, newest first, or one in full; as JSON, every line of their records. Raises JournalError."""
+    """Yield a line for each run, newest first, or the details of the run ``run_id``.
+
+    With ``as_json``, yield every entry of their records instead. Raises JournalError.
+    """
     if run_id:
         runs = [journal.read(run_id)]
     else:
@@ -31,7 +34,7 @@ def lines(
         yield f"The journal in {journal.directory} is empty."
     wide = max([len("CLUSTER"), *(len(clean(run.cluster, 24)) for run in runs)])
     if runs and not as_json and not run_id:
-        yield f"{'BEGUN':<19}  {'STATE':<11}  {'CLUSTER':<{wide}}  WHAT, AND ITS ID"
+        yield f"{'STARTED':<19}  {'STATE':<11}  {'CLUSTER':<{wide}}  TITLE AND ID"
     for run in runs:
         if as_json:
             yield from (_as_json(run, entry) for entry in run.entries)
@@ -42,7 +45,7 @@ def lines(
 
 
 def in_a_line(run: RunRecord, wide: int = 0) -> str:
-    """Start, ending, cluster and title, and the reason if it was abandoned."""
+    """Format a run on one line: its start, state, cluster and title, and why it was abandoned, if it was."""
     ended = how(run)
     why = f"  “{clean(run.abandoned, 200)}”" if ended == "abandoned" else ""
     return (
@@ -52,8 +55,10 @@ def in_a_line(run: RunRecord, wide: int = 0) -> str:
 
 
 def in_full(run: RunRecord, *, read_only: bool = False) -> list[str]:
-    """A run in full: operator, title, remaining changes, and every entry. Foreign text is cleaned.
-    ``read_only``: for a screen that refuses to undo it."""
+    """Format a run in full: its title, who ran it, the changes that remain, and every entry.
+
+    Pass ``read_only`` for a screen that cannot undo the run.
+    """
     from etcdtui.procedures.restore import change_report
 
     who = f"{run.who.user}@{run.who.host}, process {run.who.pid}"
@@ -61,7 +66,7 @@ def in_full(run: RunRecord, *, read_only: bool = False) -> list[str]:
     why = run.abandoned if ended == "abandoned" else run.sentence
     lines = [
         f"{clean(run.title)}  [{run.id}]",
-        f"  cluster {clean(run.cluster)}, begun {_clock(run.began, date=True)} by {clean(who)}, "
+        f"  cluster {clean(run.cluster)}, started {_clock(run.began, date=True)} by {clean(who)}, "
         f"etcdtui {clean(run.version)}",
         f"  {ended}{': ' + clean(why, 2000) if why else ''}",
     ]
@@ -75,20 +80,22 @@ def in_full(run: RunRecord, *, read_only: bool = False) -> list[str]:
 
 def _printed(run: RunRecord, entry: Entry) -> list[str]:
     number = run.number(entry.step)
-    head = f"  {_clock(entry.at)}  {f'{number}. ' if number else ''}"
+    step_prefix = f"{number}. " if number else ""
+    head = f"  {_clock(entry.at)}  {step_prefix}"
     facts = entry.facts
     match entry.kind:
         case "header":
             return []
         case "resumed":
-            return [f"{head}gone on with by {clean(entry.text('user'))}@{clean(entry.text('host'))}"]
+            return [f"{head}resumed by {clean(entry.text('user'))}@{clean(entry.text('host'))}"]
         case "state":
             sentence = entry.text("sentence")
             state = "skipped" if facts_of(entry).get(FOUND_DONE) is True else entry.text("state")
             return [f"{head}{state}{': ' + clean(sentence, 1000) if sentence else ''}"]
         case "answer":
             text = entry.text("text")
-            return [f"{head}answered: {entry.text('choice')}{f' “{clean(text)}”' if text else ''}"]
+            typed = f" “{clean(text)}”" if text else ""
+            return [f"{head}answered: {entry.text('choice')}{typed}"]
         case "verdict":
             answer = "yes" if facts.get("allowed") else "no"
             return [f"{head}{entry.text('check')}: {answer}: {clean(entry.text('reason'), 1000)}"]
@@ -125,7 +132,7 @@ def _clock(at: float, *, date: bool = False) -> str:
 
 
 def how(run: RunRecord) -> str:
-    """running, abandoned, interrupted, or the ending."""
+    """Return "running", "abandoned", "interrupted", or how the run ended."""
     if run.alive:
         return "running"
     if run.abandoned:
