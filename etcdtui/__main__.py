@@ -6,7 +6,7 @@ import signal
 
 
 def start() -> int:
-    """Run the command line; returns the exit code."""
+    """Run the command line and return the exit code."""
     # Otherwise Ctrl-C during an import would print a traceback.
     usual = signal.getsignal(signal.SIGINT) is signal.default_int_handler
     if usual:

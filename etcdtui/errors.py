@@ -1,7 +1,7 @@
-"""All errors of etcdtui.
+"""All of etcdtui's exceptions.
 
-Every message is a sentence for a tired user: what failed, on which host, and the original message.
-``hint`` is the next step. Foreign exceptions are converted once, where they occur, with ``from exc``.
+Every message is a sentence for a tired user: what failed, on which host, and the original error. ``hint`` is
+the next step. Exceptions from libraries are converted once, where they occur, with ``from exc``.
 """
 
 from __future__ import annotations
@@ -13,7 +13,9 @@ from etcdtui.way_on import WayOn
 
 
 class EtcdTuiError(Exception):
-    """``message``: what failed and where. ``hint``: what to do, may be empty."""
+    """Base class of all errors. ``message`` says what failed and where. The optional ``hint`` says what to
+    do.
+    """
 
     def __init__(self, message: str, hint: str = "") -> None:
         super().__init__(message)
@@ -25,12 +27,15 @@ class EtcdTuiError(Exception):
 
 
 class ConfigError(EtcdTuiError):
-    """A file or an option of the user is invalid."""
+    """A file or an option that the user supplied is invalid."""
 
 
 def advise_extra(name: str) -> str:
-    """The hint for a missing optional package. Under pipx or uv, "pip install" would not reach etcdtui."""
-    return f"Install etcdtui with the extra [{name}]; see etcdtui help install."
+    """Return the hint for a missing optional package.
+
+    It does not say "pip install", which would miss etcdtui's environment under pipx or uv.
+    """
+    return f"Install etcdtui with the [{name}] extra (see etcdtui help install)."
 
 
 class Unreachable(EtcdTuiError):
@@ -42,29 +47,29 @@ class KubeletSilent(Unreachable):
 
 
 class TimedOut(Unreachable):
-    """No response within the timeout; the message tells how far the connection got."""
+    """There was no response within the timeout. The message says how far the connection got."""
 
 
 class Unanswered(TimedOut):
-    """The API took a request, and did not answer it in time."""
+    """The API accepted a request but did not respond in time."""
 
 
 class ConnectionRefused(Unreachable):
-    """The host responded that nothing listens there."""
+    """The host responded that nothing is listening on that port."""
 
 
 class NameUnknown(Unreachable):
-    """The name has no address."""
+    """The host name could not be resolved."""
 
 
 class Dropped(Unreachable):
-    """A connection ended early."""
+    """The connection was closed prematurely."""
 
 
 class WriteUnconfirmed(Unreachable):
-    """The response to a write was lost: its result must be read back. ``reason``: what the API did."""
+    """The response to a write was lost, so its result must be read back. ``reason`` says what the API did."""
 
-    def __init__(self, message: str, hint: str = "", *, reason: str = "gave no answer") -> None:
+    def __init__(self, message: str, hint: str = "", *, reason: str = "did not respond") -> None:
         super().__init__(message, hint)
         self.reason = reason
 
@@ -74,20 +79,20 @@ class DatabaseFull(WriteUnconfirmed):
 
 
 class HostKeyUnknown(EtcdTuiError):
-    """An SSH host without an entry in any known_hosts file. ``fingerprint``: ``SHA256:…``."""
+    """An SSH host has no entry in any known_hosts file. ``fingerprint`` has the form ``SHA256:…``."""
 
     def __init__(self, host: str, port: int, key_type: str, fingerprint: str, line: str) -> None:
         where = host if port == 22 else f"{host}:{port}"
         super().__init__(
-            f"{where} shows an SSH host key that is in no known_hosts file: {key_type} {fingerprint}.",
+            f"{where} presented an SSH host key that is not in known_hosts: {key_type} {fingerprint}.",
             "Compare the fingerprint with the host's own before trusting it.",
         )
         self.host, self.port, self.key_type, self.fingerprint = host, port, key_type, fingerprint
-        self.line = line  # new line for known_hosts
+        self.line = line  # the line to add to known_hosts
 
 
 class HostKeyChanged(EtcdTuiError):
-    """An SSH host with another key than the known one."""
+    """An SSH host presented a key that differs from the known one."""
 
 
 class AuthFailed(EtcdTuiError):
@@ -103,11 +108,11 @@ class TlsFailed(EtcdTuiError):
 
 
 class OwnCertificateFailed(TlsFailed):
-    """The query host has no valid client certificate, which says nothing about the queried one."""
+    """The query host has no valid client certificate. This says nothing about the member being queried."""
 
 
 class CommandFailed(EtcdTuiError):
-    """A command failed. ``status``: its exit code, ``said``: the end of its stderr."""
+    """A command failed. ``status`` is its exit code, and ``stderr`` is the end of its error output."""
 
     def __init__(
         self, message: str, hint: str = "", *, argv: Sequence[str] = (), status: int = -1, said: str = ""
@@ -123,7 +128,7 @@ class UnexpectedOutput(EtcdTuiError):
 
 
 class Forbidden(EtcdTuiError):
-    """The API knows the user, but does not permit the request. ``right``: the missing one, if known."""
+    """The API knows the user but does not permit the request. ``permission`` is the missing one, if known."""
 
     def __init__(self, message: str, hint: str = "", *, right: str = "") -> None:
         super().__init__(message, hint)
@@ -147,11 +152,14 @@ class AlreadyExists(Conflict):
 
 
 class Invalid(EtcdTuiError):
-    """The API rejects the written object; the message has its reason."""
+    """The API rejected the object that was written. The message includes its reason."""
 
 
 class NotAllowed(EtcdTuiError):
-    """etcdtui refuses; the message says why and what would have happened. ``way`` gives the hint."""
+    """etcdtui refuses to do something.
+
+    The message says why, and what would have happened. ``next_step`` provides the hint if none is given.
+    """
 
     def __init__(
         self, message: str, hint: str = "", *, code: Refusal = Refusal.UNSPECIFIED, way: WayOn | None = None
@@ -161,7 +169,7 @@ class NotAllowed(EtcdTuiError):
 
 
 class NothingToDo(NotAllowed):
-    """Not done, because the goal is already reached."""
+    """Nothing was done because the goal is already reached."""
 
     def __init__(self, message: str, hint: str = "") -> None:
         super().__init__(message, hint, code=Refusal.NOTHING_TO_DO)

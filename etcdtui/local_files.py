@@ -1,4 +1,6 @@
-"""Writes local files safely: to ``.part``, locked, synced and renamed, never over another file."""
+"""Writes local files safely: into a locked ``.part`` file that is synced and renamed, never over another
+file.
+"""
 
 from __future__ import annotations
 
@@ -27,13 +29,13 @@ BLOCK = 1024 * 1024
 _FULL = {errno.ENOSPC, errno.EDQUOT, errno.EFBIG}
 _NO_LINKS = {errno.EPERM, errno.EOPNOTSUPP, errno.ENOSYS, errno.EMLINK, errno.EACCES}
 _NUDGE = 32 * BLOCK
-_MOMENT = 10.0  # seconds after which a small file must be written
+_MOMENT = 10.0  # seconds; by then another process must have written its small file
 _OFTEN = 0.1  # seconds between progress updates
 _RECENT = 5.0  # seconds over which the rate is averaged
 
 
 class Cancel(Protocol):
-    """Cancellation by the user, for example a ``threading.Event``."""
+    """A flag that is set when the user cancels, for example a ``threading.Event``."""
 
     def is_set(self) -> bool: ...
 
@@ -42,9 +44,10 @@ class Cancel(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Moved:
-    """Progress in bytes. ``rate``: bytes a second, ``left``: seconds, both None if unknown.
+    """The progress of a transfer in bytes.
 
-    ``note``: present task if it is not a transfer; empty otherwise.
+    ``rate`` is in bytes per second. It and ``seconds_left`` are None if unknown. ``note`` names the current
+    task if that is not a transfer, and is empty otherwise.
     """
 
     name: str
@@ -59,7 +62,7 @@ Progress = Callable[[Moved], None]
 
 
 class LocalFault(EtcdTuiError):
-    """A local file could not be read or written. ``full``: the disk is full."""
+    """A local file could not be read or written."""
 
     def __init__(self, message: str, hint: str = "", *, full: bool = False) -> None:
         super().__init__(message, hint)
@@ -67,7 +70,7 @@ class LocalFault(EtcdTuiError):
 
 
 class Meter:
-    """Converts byte counts into progress updates, at most ten a second."""
+    """Converts byte counts into progress updates, at most ten per second."""
 
     def __init__(self, name: str, total: int, tell: Progress | None) -> None:
         self._name, self._total, self._tell = name, total, tell
@@ -94,9 +97,9 @@ class Meter:
 
 
 class Landing:
-    """The partial file ``<target>.part``, opened and locked, with the content of an earlier attempt.
+    """The file ``<target>.part``, opened and locked, including whatever an earlier attempt wrote to it.
 
-    Raises NotAllowed if another etcdtui is writing it, LocalFault for disk errors.
+    Raises NotAllowed if another etcdtui is writing it, and LocalFileError for disk errors.
     """
 
     def __init__(self, target: Path) -> None:
@@ -112,15 +115,15 @@ class Landing:
             try:
                 if not stat.S_ISREG(os.fstat(fd).st_mode):
                     raise NotAllowed(
-                        f"{self.part} is no ordinary file.",
-                        "Look at it and take it away.",
+                        f"{self.part} is not a regular file.",
+                        "Check what it is, and move it out of the way.",
                         code=Refusal.UNSAFE_FILE,
                     )
                 # On a share without locks the digest at the end is still verified.
                 if not _locked(fd):
                     raise NotAllowed(
-                        f"Another etcdtui is just writing {self.part}.",
-                        "Let it finish, or stop it there.",
+                        f"Another etcdtui process is writing {self.part}.",
+                        "Wait for it to finish, or stop it.",
                         code=Refusal.BUSY,
                     )
                 # If it was renamed between opening and locking, the lock is not on the .part file.
@@ -163,11 +166,11 @@ class Landing:
                 digest.update(block)
                 left -= len(block)
                 if cancelled and cancelled.is_set():
-                    raise Cancelled(f"Reading {self.part} again was stopped; it is kept.")
+                    raise Cancelled(f"Reading {self.part} was cancelled. The file has been kept.")
         return digest
 
     def write(self, block: bytes) -> None:
-        """Append. Raises LocalFault, with ``full`` for a full disk; the written part is kept."""
+        """Append a block. Raises LocalFileError, in which case what was already written is kept."""
         view = memoryview(block)
         with faults(f"{self.part} cannot be written"):
             while len(view):
@@ -175,12 +178,12 @@ class Landing:
                 view = view[written:]
                 self.length += written
             if sys.platform == "linux" and self.length - self._nudged >= _NUDGE:
-                # Starts writing to disk now without blocking, instead of everything during the sync.
+                # Start writeback now without blocking, so that the final sync has less to do.
                 os.posix_fadvise(self._fd, self._nudged, _NUDGE, os.POSIX_FADV_DONTNEED)
                 self._nudged += _NUDGE
 
     def sync(self) -> None:
-        """Wait until the content is on disk. Raises LocalFault."""
+        """Wait until the content is on disk. Raises LocalFileError."""
         with faults(f"{self.part} cannot be written"):
             os.fsync(self._fd)
 
@@ -191,7 +194,7 @@ class Landing:
             self.close()
 
     def settle(self) -> None:
-        """Give the synced file its final name. Raises NotAllowed if another file has it."""
+        """Give the synced file its final name. Raises NotAllowed if that name is taken."""
         with faults(f"{self.target} cannot be written"):
             try:
                 # Unlike a rename, a link never replaces an existing file.
@@ -210,16 +213,16 @@ class Landing:
         os.close(fd)
 
     def _drop(self) -> None:
-        # Once, and while it is locked: afterwards the name may belong to another etcdtui.
+        # Call this only once, while holding the lock. Afterwards the name may belong to another etcdtui.
         with contextlib.suppress(FileNotFoundError):
             os.unlink(self.part)
 
 
 def landed(target: Path) -> bool:
-    """Whether the file is complete.
+    """Return whether the file exists under its final name.
 
-    Removes a ``.part`` link to the same file, left by a crash in ``settle``, which
-    would mark it as incomplete forever.
+    A crash in ``PartialFile.commit`` can leave a ``.part`` link to the same file, which would mark it as
+    incomplete forever. Such a link is removed.
     """
     part = target.with_name(target.name + PART)
     with contextlib.suppress(OSError):
@@ -229,9 +232,11 @@ def landed(target: Path) -> bool:
 
 
 def own_folder(folder: Path) -> None:
-    """Create ``folder`` with mode 0700, or check that others have no
-    access. Raises NotAllowed or LocalFault."""
-    with faults(f"{folder} cannot be made"):
+    """Create the directory with mode 0700, or check that others cannot access it.
+
+    Raises NotAllowed or LocalFileError.
+    """
+    with faults(f"{folder} cannot be created"):
         missing = [p for p in (folder, *folder.parents) if not p.exists()]
         for each in reversed(missing):
             each.mkdir(mode=0o700, exist_ok=True)
@@ -239,22 +244,26 @@ def own_folder(folder: Path) -> None:
         mode = stat.S_IMODE(folder.stat().st_mode)
     if mode & 0o077:
         raise NotAllowed(
-            f"{folder} is open to others (mode {mode:o}), and a backup holds every secret of the cluster.",
-            f"Run chmod 700 {folder}, or name another folder.",
+            f"{folder} is accessible to others (mode {mode:o}), but a backup contains all of the cluster's "
+            "secrets.",
+            f"Choose another directory, or run: chmod 700 {folder}",
             code=Refusal.UNSAFE_FILE,
         )
 
 
 @contextlib.contextmanager
 def alone_in(folder: Path) -> Iterator[None]:
-    """Hold an exclusive lock on ``folder``. Raises NotAllowed if another etcdtui has it, or LocalFault."""
+    """Hold an exclusive lock on a directory.
+
+    Raises NotAllowed if another etcdtui holds it, and LocalFileError.
+    """
     with faults(f"{folder} cannot be opened"):
         fd = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         if not _locked(fd):
             raise NotAllowed(
-                f"Another etcdtui is at work on the backup in {folder}.",
-                "Let it finish, then try again.",
+                f"Another etcdtui process is working on the backup in {folder}.",
+                "Wait for it to finish, then try again.",
                 code=Refusal.BUSY,
             )
         yield
@@ -264,10 +273,10 @@ def alone_in(folder: Path) -> Iterator[None]:
 
 @contextlib.contextmanager
 def alone_at(file: Path) -> Iterator[None]:
-    """Hold an exclusive lock for ``file`` while data that belongs to it is read, changed and written.
+    """Hold an exclusive lock on ``file`` while data that belongs to it is read, changed and written.
 
-    Others wait. Does nothing if the file does not exist. Raises NotAllowed when
-    the lock stays taken, and LocalFault.
+    Other processes wait for the lock. Does nothing if the file does not exist. Raises NotAllowed if the lock
+    is not released in time, and LocalFileError.
     """
     until = time.monotonic() + _MOMENT
     with contextlib.ExitStack() as stack:
@@ -277,8 +286,8 @@ def alone_at(file: Path) -> Iterator[None]:
             while not _locked(fd):
                 if time.monotonic() > until:
                     raise NotAllowed(
-                        f"Another etcdtui is at work on {file}.",
-                        "Let it finish, then try again.",
+                        f"Another etcdtui process is working on {file}.",
+                        "Wait for it to finish, then try again.",
                         code=Refusal.BUSY,
                     )
                 time.sleep(0.02)
@@ -286,7 +295,7 @@ def alone_at(file: Path) -> Iterator[None]:
 
 
 def _locked(fd: int) -> bool:
-    """Whether the lock is available. True on network shares without locks."""
+    """Try to take the lock and return whether that worked. Always True on network shares without locks."""
     try:
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
@@ -297,20 +306,20 @@ def _locked(fd: int) -> bool:
 
 
 def sha256_of(path: Path, cancelled: Cancel | None = None) -> str:
-    """SHA-256 of a local file in hex. Raises LocalFault or Cancelled."""
+    """Return the SHA-256 of a local file in hex. Raises LocalFileError or Cancelled."""
     digest = hashlib.sha256()
     with faults(f"{path} cannot be read"), path.open("rb", buffering=0) as file:
         while block := file.read(BLOCK):
             digest.update(block)
             if cancelled and cancelled.is_set():
-                raise Cancelled(f"Reading {path} was stopped.")
+                raise Cancelled(f"Reading {path} was cancelled.")
     return digest.hexdigest()
 
 
 def replace_small(target: Path, content: bytes) -> None:
-    """Write a small file atomically over its previous version. Raises LocalFault.
+    """Write a small file atomically, replacing its previous version. Raises LocalFileError.
 
-    Each process has its own ``.part`` file, so that none renames a partial file of another.
+    Each process uses its own ``.part`` file, so that it never renames another process's partial file.
     """
     part = target.with_name(f"{target.name}.{os.getpid()}{PART}")
     with faults(f"{target} cannot be written"):
@@ -327,29 +336,30 @@ def replace_small(target: Path, content: bytes) -> None:
 
 def taken(path: Path) -> NotAllowed:
     return NotAllowed(
-        f"{path} is already there and is another file; it is not overwritten.",
-        "Move it away if it is not wanted.",
+        f"{path} already exists and will not be overwritten.",
+        "Move the existing file out of the way if you no longer need it.",
         code=Refusal.FILE_EXISTS,
     )
 
 
-def room_for(folder: Path, count: int, hint: str = "Make room there, or name another folder.") -> None:
-    """Raises LocalFault if the disk of ``folder`` has less than ``count`` bytes free."""
-    with faults(f"{folder} cannot be looked at"):
+def room_for(folder: Path, count: int, hint: str = "Free up space, or choose another directory.") -> None:
+    """Raise LocalFileError if the disk of ``directory`` has less than ``needed_bytes`` free."""
+    with faults(f"The free space in {folder} cannot be checked"):
         room = os.statvfs(folder)
     free = room.f_bavail * room.f_frsize
     if free < count:
-        text = f"{folder} has {bytes_text(free)} free, and {bytes_text(count)} are needed."
+        text = f"{folder} has {bytes_text(free)} free, but {bytes_text(count)} is needed."
         raise LocalFault(text, hint, full=True)
 
 
 def sync_folder(folder: Path) -> None:
-    """Make changed names in ``folder`` survive a power failure. Raises OSError."""
+    """Make changed names in ``directory`` survive a power failure. Raises OSError."""
     fd = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         os.fsync(fd)
     except OSError as exc:
-        if exc.errno not in (errno.EINVAL, errno.ENOTSUP):  # some shares cannot sync a folder
+        # some shares cannot sync a directory
+        if exc.errno not in (errno.EINVAL, errno.ENOTSUP):
             raise
     finally:
         os.close(fd)
@@ -357,7 +367,7 @@ def sync_folder(folder: Path) -> None:
 
 @contextlib.contextmanager
 def faults(what: str) -> Iterator[None]:
-    """Convert an OSError of the block into a LocalFault that starts with ``what``."""
+    """Convert an OSError in the block into a LocalFileError whose message starts with ``message_prefix``."""
     try:
         yield
     except OSError as exc:
@@ -365,6 +375,6 @@ def faults(what: str) -> Iterator[None]:
         reason = os.strerror(exc.errno) if exc.errno else str(exc)
         raise LocalFault(
             f"{what}: {reason}.",
-            "Make room there and try again." if full else "Check the folder and its owner.",
+            "Free up space and try again." if full else "Check the directory and its owner.",
             full=full,
         ) from exc

@@ -1,4 +1,4 @@
-"""Codes of refusals. The values are public: they stand in JSON and in the journal, and never change."""
+"""Refusal codes. The values are public: they appear in JSON and in the journal, and must never change."""
 
 from __future__ import annotations
 

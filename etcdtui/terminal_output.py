@@ -11,15 +11,18 @@ import unicodedata
 from contextlib import suppress
 from typing import TextIO
 
-_LEAD = re.compile(r" *(?:[^\w\s] |\w+ {2,})?")  # indentation, with a sign or the word of a column
-# It stays on one line, to be copied.
+_LEAD = re.compile(r" *(?:[^\w\s] |\w+ {2,})?")  # indentation, plus a symbol or a first column
+# A trailing command stays on one line so that it can be copied.
 _COMMAND = re.compile(r"(?<=: )etcdtui(?: --\w+ (?:'[^']*'|\S+))*(?: (?:'[^']*'|[\w.:/-]+)){1,4}$")
 BAR = 16  # columns
 
 
 def fitted(line: str, stream: TextIO | None = None, *, column: int = 0) -> str:
-    """A sentence for a terminal, broken at words below its own beginning, or below the last ``column`` of a
-    table. Elsewhere it stays one line."""
+    """Wrap a line at word boundaries if it goes to a terminal, and otherwise return it unchanged.
+
+    Continuation lines are aligned with the start of the text, or with ``column`` for the last column of a
+    table.
+    """
     width = shutil.get_terminal_size().columns
     if len(line) <= width or not is_terminal(sys.stdout if stream is None else stream):
         return line
@@ -32,7 +35,10 @@ def fitted(line: str, stream: TextIO | None = None, *, column: int = 0) -> str:
 
 
 def shorten(line: str, spare: int = 0) -> str:
-    """Cut to the terminal's width less ``spare`` columns. The last column stays free: it may wrap."""
+    """Truncate a line to the terminal's width minus ``reserved_columns``.
+
+    The last column stays free, because writing to it may wrap the line.
+    """
     room = shutil.get_terminal_size().columns - 1 - spare
     for end, character in enumerate(line):
         room -= 2 if unicodedata.east_asian_width(character) in "WF" else 1
@@ -42,7 +48,7 @@ def shorten(line: str, spare: int = 0) -> str:
 
 
 def draw_bar(done: int, total: int) -> str:
-    """A progress bar without colours."""
+    """Return a progress bar without colours."""
     from rich.bar import Bar
     from rich.console import Console
 
@@ -72,8 +78,7 @@ def tell(sentence: str, stream: TextIO | None = None) -> None:
 
 
 class Ticker:
-    """A status line on a terminal that is overwritten, and permanent lines.
-    Other streams get only the latter."""
+    """Prints permanent lines and, on a terminal only, a status line that is updated in place."""
 
     def __init__(self, stream: TextIO) -> None:
         self._stream = stream
@@ -85,7 +90,7 @@ class Ticker:
             self._open = True
 
     def stay(self, line: str, *, whole: bool = False) -> None:
-        """``whole``: it is not broken at words, as a command must not be."""
+        """Print a line that stays on the screen. Set ``no_wrap`` for a command, which must not be wrapped."""
         say(self._wiped() + (line if whole else fitted(line, self._stream)), self._stream)
 
     def wipe(self) -> None:

@@ -1,6 +1,7 @@
-"""Formats numbers and text for display, and cleans foreign text.
+"""Formats numbers and text for display, and sanitizes untrusted text.
 
-humanize is imported by the functions that need it: neither the first frame nor the help shows a number.
+humanize is imported inside the functions that need it, because neither the first frame nor the help shows a
+number.
 """
 
 from __future__ import annotations
@@ -9,11 +10,11 @@ import shlex
 import unicodedata
 from collections.abc import Sequence
 
-LIMIT = 400  # maximum characters of a piece of foreign text
+LIMIT = 400  # characters of untrusted text
 
 
 def clean(foreign: str, limit: int = LIMIT) -> str:
-    """Clean foreign text for one line of a terminal.
+    """Make untrusted text safe to print on one line of a terminal.
 
     Control characters are shown as ``\\x1b``, line breaks and tabs become spaces, invisible characters are
     removed, and text longer than ``limit`` characters is shortened with an ellipsis.
@@ -24,7 +25,7 @@ def clean(foreign: str, limit: int = LIMIT) -> str:
 
 
 def clean_lines(foreign: str, limit: int = 2000) -> list[str]:
-    """Foreign text as cleaned lines; a carriage return ends a line too."""
+    """Split untrusted text into sanitized lines. A carriage return also ends a line."""
     return [clean(line, limit) for line in foreign.replace("\r\n", "\n").replace("\r", "\n").split("\n")]
 
 
@@ -32,7 +33,7 @@ def _shown(character: str) -> str:
     if character in "\n\r\t\v\f":
         return " "
     category = unicodedata.category(character)
-    if category == "Cf":  # invisible, and some turn the direction of what follows
+    if category == "Cf":  # invisible, and some reverse the direction of the following text
         return ""
     if category == "Cc":
         return f"\\x{ord(character):02x}"
@@ -42,7 +43,7 @@ def _shown(character: str) -> str:
 
 
 def size(count: float | None) -> str:
-    """Bytes in short form: 92M, 1.2G; binary steps, as etcd counts its quota."""
+    """Format bytes in short form, such as 92M or 1.2G. The units are binary, like those of etcd's quota."""
     if count is None:
         return "–"
     import humanize
@@ -52,7 +53,7 @@ def size(count: float | None) -> str:
 
 
 def milliseconds(seconds: float | None) -> str:
-    """A latency in ms without the unit: 2.1, 38, 812; a dash for None."""
+    """Format a latency in milliseconds without the unit, such as 2.1 or 812, or a dash for None."""
     if seconds is None:
         return "–"
     value = seconds * 1000
@@ -60,9 +61,9 @@ def milliseconds(seconds: float | None) -> str:
 
 
 def age(seconds: float | None) -> str:
-    """Duration in at most two units: 3 s, 14 min, 1 h 12 m, 3 d 4 h.
+    """Format a duration in at most two units: 3 s, 14 min, 1 h 12 m, 3 d 4 h.
 
-    The forms of humanize are too long for tables.
+    The formats of humanize are too long for tables.
     """
     if seconds is None:
         return "never"
@@ -78,28 +79,28 @@ def age(seconds: float | None) -> str:
 
 
 def grouped(number: int | None) -> str:
-    """A number with thousands separators: 18,442,107."""
+    """Format a number with thousands separators, such as 18,442,107."""
     import humanize
 
     return "–" if number is None else humanize.intcomma(number)
 
 
 def reason(exc: BaseException, otherwise: str = "") -> str:
-    """Message of an error in one line, for the middle of a sentence, without error number and path.
+    """Return an exception's message without error number and path, for use in the middle of a sentence.
 
-    ``otherwise``, or the error's type, if it has no message.
+    If it has no message, return ``default`` or else the name of its type.
     """
     told = getattr(exc, "strerror", None) or str(exc)
     return clean(told, 300).strip().rstrip(".") or otherwise or type(exc).__name__
 
 
 def counted(number: int, one: str, many: str | None = None) -> str:
-    """For example: 1 voter, 2 voters."""
+    """Format a number with its noun, such as "1 voter" or "2 voters"."""
     return f"{number} {one if number == 1 else many or one + 's'}"
 
 
 def listed(words: Sequence[str]) -> str:
-    """For example: a, b and c."""
+    """Join items as in "a, b and c"."""
     import humanize
 
     return humanize.natural_list(list(words)) if words else ""
@@ -109,10 +110,10 @@ _SHELLS = frozenset({"sh", "bash"})
 
 
 def command_line(argv: Sequence[str]) -> str:
-    """A command as typed in a shell.
+    """Format a command as it would be typed in a shell.
 
-    ``sh -c SCRIPT NAME`` with a script of several lines becomes ``sh [script NAME]``, which cannot be
-    mistaken for a program on the host.
+    ``sh -c SCRIPT NAME`` with a multi-line script becomes ``sh [script NAME]``, which cannot be mistaken for
+    a program on the host.
     """
     shown: list[str] = []
     words = list(argv)

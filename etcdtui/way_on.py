@@ -1,4 +1,4 @@
-"""The next step that a finding or a refusal names, as data."""
+"""The next step that a finding or a refusal suggests, as structured data."""
 
 from __future__ import annotations
 
@@ -7,19 +7,19 @@ from enum import StrEnum
 
 
 class WayKind(StrEnum):
-    """A command of etcdtui, or what is left to the user."""
+    """The etcdtui command that takes the step, or what the user has to do instead."""
 
     DIAGNOSE = "diagnose"
     REPAIR = "repair"
     REPLACE = "replace"
     RESTORE = "restore"
-    WAIT = "wait"  # for something that ends by itself
+    WAIT = "wait"  # for something that resolves itself
     BY_HAND = "by-hand"
 
 
 @dataclass(frozen=True, slots=True)
 class WayOn:
-    """``sentence`` says it to people. ``member_id``: the member that the command or the task is about."""
+    """A next step. ``message`` describes it to the user, and ``member_id`` is the member that it concerns."""
 
     kind: WayKind
     sentence: str

@@ -1,1 +1,1 @@
-"""Child processes on this machine, above all etcd, which are cleaned up however etcdtui ends."""
+"""Local child processes, mainly etcd, which are cleaned up no matter how etcdtui exits."""

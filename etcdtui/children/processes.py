@@ -17,14 +17,14 @@ _IN_PROC = (_PROC / "self" / "stat").exists()  # not on macOS
 
 
 def python_environment() -> dict[str, str]:
-    """Environment for Python child processes, which lets them import this package."""
+    """Return an environment in which a Python child process can import this package."""
     package = str(Path(__file__).resolve().parents[2])
     known = os.environ.get("PYTHONPATH")
     return {**os.environ, "PYTHONPATH": f"{package}{os.pathsep}{known}" if known else package}
 
 
 def module(name: str, *words: str) -> list[str]:
-    """Command that runs a module of this package."""
+    """Return the command that runs a module of this package."""
     return [sys.executable, "-m", name, *words]
 
 
@@ -42,7 +42,7 @@ def signal_all(pids: Iterable[int], number: int) -> None:
 
 
 def family(roots: Iterable[int]) -> list[int]:
-    """``roots`` and all their descendants, parents first."""
+    """Return ``roots`` and all their descendants, parents first."""
     children: dict[int, list[int]] = {}
     for pid, parent, _ in _all():
         children.setdefault(parent, []).append(pid)
@@ -57,16 +57,18 @@ def family(roots: Iterable[int]) -> list[int]:
 
 
 def marked(identity: str, folder: str = "") -> list[int]:
-    """Processes with etcdtui's mark in their environment, left by the lab's SSH sessions or by a rehearsal.
+    """Return the processes that have etcdtui's marker in their environment.
 
-    With ``folder``: only those whose home is below it.
+    The lab's SSH sessions and rehearsals leave such processes behind. With ``directory``, return only those
+    whose home is below it.
     """
     return carrying(f"{MARK}={identity}", f"HOME={folder}/" if folder else "")
 
 
 def carrying(variable: str, beginning: str = "") -> list[int]:
-    """Processes with ``variable`` (NAME=value) in their environment, and a
-    word that starts with ``beginning``."""
+    """Return the processes whose environment has ``variable`` (NAME=value) and an entry that starts with
+    ``prefix``.
+    """
     return [
         pid
         for pid, words in _environments()
@@ -75,12 +77,12 @@ def carrying(variable: str, beginning: str = "") -> list[int]:
 
 
 def end_marked(identity: str, folder: str) -> None:
-    """Kill the lab's processes with a home in ``folder``, left by sessions on that host."""
+    """Kill the processes that sessions left behind on the lab host whose files are in ``directory``."""
     signal_all(marked(identity, folder), signal.SIGKILL)
 
 
 def stop(process: subprocess.Popen[bytes], grace: float) -> int:
-    """Terminate a process group, and kill it after ``grace`` seconds; returns its exit code."""
+    """Terminate a process group, kill it after ``grace_seconds``, and return the exit code."""
     if process.poll() is None:
         signal_group(process.pid, signal.SIGTERM)
         with contextlib.suppress(subprocess.TimeoutExpired):
@@ -107,7 +109,7 @@ def start(
 
 
 def wait_gone(pids: Iterable[int], patience: float) -> bool:
-    """Wait until none of ``pids`` runs; zombies count as ended. Returns whether all have ended."""
+    """Wait until all of ``pids`` have exited, and return whether they did. Zombies count as exited."""
     deadline = time.monotonic() + patience
     wanted = set(pids)
     while True:
@@ -118,7 +120,7 @@ def wait_gone(pids: Iterable[int], patience: float) -> bool:
 
 
 def _all() -> Iterator[tuple[int, int, str]]:
-    """ID, parent and state of each process."""
+    """Yield the PID, parent PID and state of each process."""
     if not _IN_PROC:
         for line in _ps("-axo", "pid=,ppid=,stat=").splitlines():
             pid, parent, state = line.split()[:3]
@@ -130,7 +132,7 @@ def _all() -> Iterator[tuple[int, int, str]]:
 
 
 def _environments() -> Iterator[tuple[int, list[str]]]:
-    """ID and environment of each process, as words."""
+    """Yield the PID and the environment entries of each process."""
     if not _IN_PROC:
         show = (
             ("-axww", "-E", "-o", "pid=,command=")
@@ -146,9 +148,12 @@ def _environments() -> Iterator[tuple[int, list[str]]]:
 
 
 def _in_proc(name: str) -> Iterator[tuple[int, bytes]]:
-    """That file of each process. ps would read it too, but small images have none."""
+    """Yield the PID and the contents of /proc/PID/``name`` for each process.
+
+    ps could provide the same data, but small container images do not include it.
+    """
     for folder in _PROC.glob("[0-9]*"):
-        with contextlib.suppress(OSError):  # it has ended, or belongs to another user
+        with contextlib.suppress(OSError):  # it has exited, or belongs to another user
             yield int(folder.name), (folder / name).read_bytes()
 
 

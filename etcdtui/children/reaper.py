@@ -1,7 +1,7 @@
-"""Separate process that cleans up after etcdtui, however it ends.
+"""A separate process that cleans up after etcdtui, no matter how etcdtui exits.
 
 It receives the list of child processes through a pipe. When the pipe closes, after a normal exit or kill -9,
-it kills them and removes files as requested.
+it kills them and removes the registered files.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ from typing import TextIO
 
 from etcdtui.children import processes
 
-LATE_START = 60.0  # seconds for which a child that holds the tether is looked for
+LATE_START = 60.0  # seconds to keep looking for a child that holds the tether
 
 
 class Reaper:
     """Client of the reaper process.
 
-    A child has no mark between fork and exec. If it inherits ``tether``, the reaper looks for it until it has
-    ended, and only then removes files.
+    A child has no marker between fork and exec. If it inherits the ``tether`` pipe, the reaper keeps looking
+    for it until it has exited, and only then removes files.
     """
 
     def __init__(self) -> None:
@@ -57,19 +57,19 @@ class Reaper:
         self._tell("family", pid)
 
     def forget(self, pid: int) -> None:
-        """Unregister an ended process: its ID may be reused."""
+        """Unregister a process that has exited, because its PID may be reused."""
         self._tell("forget", pid)
 
     def mark(self, identity: str) -> None:
-        """Register all processes with this mark in their environment."""
+        """Register all processes that have this marker in their environment."""
         self._tell("mark", identity)
 
     def remove(self, path: Path) -> None:
-        """Register a file or folder for removal at the end."""
+        """Register a file or directory to be removed on exit."""
         self._tell("remove", path)
 
     def finish(self, patience: float = 15.0) -> None:
-        """Clean up now, and wait for the end."""
+        """Start the cleanup now and wait for it to finish."""
         with self._lock:
             self.tether.close()
             assert self._process.stdin is not None
@@ -105,7 +105,7 @@ def listen(pipe: TextIO, tether: int) -> None:
 
 
 def _end(families: set[int], marks: set[str]) -> None:
-    # Collected before the first one is killed: orphans lose their parent.
+    # Collect all PIDs before killing any, because orphans can no longer be traced to their parent.
     everyone = processes.family(families) if families else []
     for identity in marks:
         everyone.extend(processes.marked(identity))

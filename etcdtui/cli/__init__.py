@@ -1,1 +1,1 @@
-"""Command line: commands without the user interface, and its start."""
+"""The command line: the non-interactive commands, and the code that starts the dashboard."""

@@ -1,4 +1,4 @@
-"""Selects the cluster by the options, and opens it."""
+"""Selects a cluster according to the command line options, and opens it."""
 
 from __future__ import annotations
 
@@ -29,27 +29,28 @@ def _configuration(options: argparse.Namespace) -> Config:
     given = vars(options)
     ways = [way for way in ("config", "ssh", "kubeconfig") if way in given]
     if "config" in ways and len(ways) > 1:
-        raise ConfigError(f"--config and --{ways[1]} both say which cluster: give one of them.")
+        raise ConfigError(f"--config and --{ways[1]} both select a cluster. Use only one of them.")
     if "config" in given and "context" in given:
         raise ConfigError(
-            "--context is of a kubeconfig, and --config names no kubeconfig.",
-            "Write context beside kubeconfig in that file, or name the cluster with --cluster.",
+            "--context selects a kubeconfig context and cannot be used with --config.",
+            "Set context next to kubeconfig in that file, or select the cluster with --cluster.",
         )
     named = given.get("kubeconfig")
     if named and not os.path.exists(os.path.expanduser(named)):
-        raise ConfigError(f"There is no kubeconfig {clean(named)}.", "Name another one with --kubeconfig.")
+        raise ConfigError(f"There is no kubeconfig {clean(named)}.", "Check the path given to --kubeconfig.")
     if "config" in given:
         return config.load(given["config"])
     if given.keys() & {"ssh", "kubeconfig", "context"}:
         return config.Config((_select_by_flags(given),))
     path = configuration_file()
-    if os.path.exists(path):  # as Path.exists, but without an error for a home of another user
+    if os.path.exists(path):  # unlike Path.exists, this does not raise for another user's home
         return config.load(path)
     if os.environ.get("KUBECONFIG") or os.path.exists(Path.home() / ".kube" / "config"):
         return config.Config((_select_by_flags(given),))
     raise ConfigError(
-        f"There is no cluster to look at: no {path}, no kubeconfig, and no --ssh.",
-        "Try: etcdtui --ssh core@masternode1, or etcdtui demo.",
+        f"No cluster is configured: there is no {path}, no kubeconfig and no --ssh option.",
+        "To try it without a cluster, run etcdtui demo. To connect to a node, run: "
+        "etcdtui --ssh core@masternode1",
     )
 
 
@@ -62,7 +63,8 @@ def _select_by_flags(given: dict[str, Any]) -> ClusterConfig:
     if "ssh" not in given:
         chosen = select_context(kubeconfig, context, configured)
     else:
-        if kubeconfig is None and context is not None:  # it belongs to the default kubeconfig of oc
+        # The context is in oc's default kubeconfig
+        if kubeconfig is None and context is not None:
             kubeconfig = ""
         chosen = select_host(given["ssh"], kubeconfig, context, configured)
     if problem is None:
@@ -72,14 +74,16 @@ def _select_by_flags(given: dict[str, Any]) -> ClusterConfig:
 
 
 def read_configured(path: Path) -> tuple[tuple[ClusterConfig, ...], str | None]:
-    """The clusters of a clusters.toml that need not exist, and what kept it from being read. Any cluster
-    may be read-only by such a file, so the caller must open none for writing."""
+    """Return the clusters of an optional clusters.toml, and the error if it could not be read.
+
+    An unreadable file might mark any cluster as read-only, so the caller must then open none for writing.
+    """
     from etcdtui.config.clusters import load
 
     try:
         return (load(path).clusters if os.path.exists(path) else ()), None
     except ConfigError as error:
-        return (), f"{error} Until the file is corrected or moved away, clusters open read-only."
+        return (), f"{error} Until the file is fixed or removed, all clusters are opened read-only."
 
 
 def _select(config: Config, name: str | None) -> ClusterConfig:
@@ -92,13 +96,13 @@ def _select(config: Config, name: str | None) -> ClusterConfig:
 
 
 def cluster_config(options: argparse.Namespace) -> ClusterConfig:
-    """Configuration of the selected cluster. Raises ConfigError."""
+    """Return the configuration of the selected cluster. Raises ConfigError."""
     chosen = _select(_configuration(options), vars(options).get("cluster"))
     return replace(chosen, read_only=True) if vars(options).get("read_only") else chosen
 
 
 def recall_inventory(config: ClusterConfig) -> Inventory:
-    """What was last seen of the cluster, for commands that do not connect to it."""
+    """Return the last known inventory of the cluster, for commands that do not connect to it."""
     from etcdtui.config.user import state_directory
     from etcdtui.monitoring.saved_inventory import path_of, recall
 
@@ -106,7 +110,7 @@ def recall_inventory(config: ClusterConfig) -> Inventory:
 
 
 def backup_folders(options: argparse.Namespace) -> Folders:
-    """Local backup folders: of the selected cluster, or else of all."""
+    """Return the local backup directories of the selected cluster, or of all clusters if none is selected."""
     from etcdtui.cli.backup.shared_folders import list_shared_folders
     from etcdtui.config.user import backups_directory
 
@@ -129,7 +133,10 @@ def backup_folders(options: argparse.Namespace) -> Folders:
 
 
 def cluster_of(config: ClusterConfig) -> Cluster:
-    """The cluster, not yet monitored. It uses the local journal to recognise locks of ended runs."""
+    """Create the cluster without starting to monitor it.
+
+    It uses the local journal to recognise locks that were left behind by finished runs.
+    """
     from etcdtui.config.user import state_directory
     from etcdtui.monitoring import Cluster
 

@@ -1,4 +1,4 @@
-"""``etcdtui completion``: a script for the shell, which then completes without starting etcdtui."""
+"""The completion command, which prints a shell script that completes commands without starting etcdtui."""
 
 from __future__ import annotations
 
@@ -12,11 +12,15 @@ _PATHS = re.compile("FILE|PATH|DIR|BACKUP")
 
 
 def register(commands: Commands, shared: Shared) -> None:
-    """``etcdtui completion``."""
+    """Add the ``completion`` command."""
     command = commands.add_parser(
-        "completion", description="Prints a script. Where it goes: etcdtui help commands.", codes="0 printed"
+        "completion",
+        description="Print a completion script for bash or zsh. See etcdtui help commands for where to "
+        "install it.",
+        examples=("source <(etcdtui completion bash)",),
+        codes={0: "the script was printed"},
     )
-    command.add_argument("shell", choices=("bash", "zsh"))
+    command.add_argument("shell", choices=("bash", "zsh"), help="the shell that you use")
     command.set_defaults(run=lambda options: _print_script(commands, options.shell))
 
 
@@ -27,7 +31,7 @@ def _print_script(commands: Commands, shell: str) -> int:
 
     parser = commands.build_all()
     lab = _parser("etcdtui lab")
-    lab.description = "the demo's control plane alone"
+    lab.description = "run the demo cluster without the dashboard"
     cast(dict[str, object], parser.commands)["lab"] = lab  # it has its own command line
     _offer_values(parser, shtab.FILE)
     print(shtab.complete(parser, shell))

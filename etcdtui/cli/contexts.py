@@ -1,4 +1,4 @@
-"""The clusters that `:ctx` offers: the first one, those of clusters.toml, and the kubeconfig's contexts."""
+"""The clusters that `:ctx` offers: the initial one, those in clusters.toml, and the kubeconfig's contexts."""
 
 from __future__ import annotations
 
@@ -28,8 +28,12 @@ class _Target:
 
 
 class Contexts:
-    """Of the options only ``--read-only`` holds for another cluster; ``--config`` and ``--kubeconfig`` say
-    which files are listed. The files are read at each call, for people log in meanwhile."""
+    """The clusters that the dashboard can switch to.
+
+    Of the command line options, only ``--read-only`` applies to the other clusters. ``--config`` and
+    ``--kubeconfig`` select the files to list. The files are read on every call, because the user may log in
+    to another cluster while the dashboard is open.
+    """
 
     def __init__(self, options: argparse.Namespace, first: ClusterConfig) -> None:
         given = vars(options)
@@ -44,20 +48,20 @@ class Contexts:
         self._prepared: dict[str, Cluster] = {}
 
     def list_entries(self) -> tuple[list[MenuEntry], list[str]]:
-        """The clusters, and what kept a file from being read."""
+        """Return the clusters, and an error message for each file that could not be read."""
         targets, problems = self._find_targets()
         return [MenuEntry(name, one.origin, name == self.current) for name, one in targets.items()], problems
 
     def prepare(self, name: str) -> None:
-        """Make the cluster ready for ``take``, without a connection. Raises EtcdTuiError."""
+        """Prepare the cluster for ``switch_to`` without connecting to it. Raises EtcdTuiError."""
         targets, problems = self._find_targets()
         if name not in targets:
-            hint = " ".join([*problems, ":ctx lists them."])
+            hint = " ".join([*problems, "Run :ctx to list them."])
             raise ConfigError(f"There is no cluster or context {clean(name, 80)!r}.", hint)
         self._prepared[name] = cluster_of(self._restrict(targets[name].configure()))
 
     def take(self, name: str) -> Cluster:
-        """The prepared cluster, which becomes the current one."""
+        """Make the prepared cluster the current one and return it."""
         cluster, self._prepared, self.current = self._prepared[name], {}, name
         return cluster
 
@@ -81,8 +85,8 @@ class Contexts:
 
         def configure_context(name: str) -> ClusterConfig:
             if not servers[name].host:
-                message = f"The context {clean(name, 80)} names no server."
-                raise ConfigError(message, "Log in again: oc login.")
+                message = f"The context {clean(name, 80)} has no server."
+                raise ConfigError(message, "Log in again with oc login.")
             config = select_listed_context(self._kubeconfig, name, configured)
             return replace(config, read_only=True) if problem else config
 
@@ -96,18 +100,21 @@ class Contexts:
         return targets, problems
 
     def _configure_first(self) -> ClusterConfig:
-        """Its context may be another cluster by now, which must not open under the former name."""
+        """Return the initial configuration, unless its context now points to another cluster.
+
+        That cluster must not be opened under the initial cluster's name.
+        """
         first = self._first
         if self._first_api and _name_api_cluster(first) != self._first_api:
             raise ConfigError(
-                f"The kubeconfig's context is no longer that of {first.name}.",
-                "Choose its context by name: :ctx lists them.",
+                f"The kubeconfig's context no longer points to {first.name}.",
+                "Run :ctx to list the contexts, and choose one by name.",
             )
         return first
 
 
 def _name_api_cluster(config: ClusterConfig) -> str:
-    """The cluster that its API login reaches; empty if that is not known."""
+    """Return the name of the cluster that the API login reaches, or "" if it is not known."""
     if config.kubeconfig is None:
         return ""
     _, server = find_server(config.kubeconfig, config.context)

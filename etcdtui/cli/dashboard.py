@@ -24,17 +24,17 @@ if TYPE_CHECKING:
 
 
 def run(options: argparse.Namespace) -> int:
-    """``etcdtui`` without a command."""
+    """Open the dashboard, which is what ``etcdtui`` does without a command."""
     config = cluster_config(options)
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
-        instead = f"Without one: {name_command('status')}, {name_command('journal')}."
+        instead = f"In a script, use {name_command('status')} or {name_command('journal')}"
         raise ConfigError("The dashboard needs a terminal.", instead)
     return _open_contexts(options, config)
 
 
 @word_hints(None)
 def _open_contexts(options: argparse.Namespace, config: ClusterConfig) -> int:
-    """Each cluster gets an app of its own, so that nothing carries over."""
+    """Run the dashboard until the user quits. Each cluster gets a new app, so that no state carries over."""
     from etcdtui.cli.contexts import Contexts
     from etcdtui.config.user import state_directory
     from etcdtui.procedures.service import Operations
@@ -53,12 +53,12 @@ def _open_contexts(options: argparse.Namespace, config: ClusterConfig) -> int:
 
 @word_hints(None)
 def open_dashboard(config: ClusterConfig, make_app: MakeApp, *, mouse: bool) -> int:
-    """One cluster, without a way to others. Returns the exit code when the user quits."""
+    """Run the dashboard for one cluster, without context switching, and return the exit code."""
     return _exit_code(_run_app(cluster_of(config), make_app, mouse=mouse))
 
 
 def _run_app(cluster: Cluster, make_app: MakeApp, *, mouse: bool) -> EtcdTui:
-    """Returns the app when it has ended, and the cluster is closed."""
+    """Run the app until it exits, close the cluster, and return the app."""
     cluster.keep_diagnosing()
     cluster.look_back(0)  # until the graphs are shown
     cluster.follow_prometheus()

@@ -1,4 +1,4 @@
-"""`etcdtui demo`: an imitated control plane on this machine, opened in the normal user interface."""
+"""The demo command, which simulates a control plane on this machine and opens the dashboard for it."""
 
 from __future__ import annotations
 
@@ -22,24 +22,36 @@ NODES = 3
 
 
 def register(commands: Commands, shared: Shared) -> None:
-    """``etcdtui demo`` and ``etcdtui lab``, which has its own command line."""
+    """Add the ``demo`` command, and the ``lab`` command, which parses its own arguments."""
     demo = commands.add_parser(
         "demo",
-        codes="0 done, or the drill's goal was reached, 1 it was not, 2 it could not be started",
+        description="Start a simulated OpenShift control plane with real etcd on this machine, and open "
+        "the dashboard for it. No cluster is needed.",
+        examples=("etcdtui demo", "etcdtui demo --drill quorum-lost"),
+        codes={
+            0: "the demo finished, or the drill's goal was reached",
+            1: "the drill's goal was not reached",
+            2: "the demo could not be started",
+        },
     )
-    demo.add_argument("--drill", metavar="NAME", help="a situation to practise; “list” names them all")
-    demo.add_argument("--nodes", type=int, metavar="N", help=f"{NODES} unless told")
-    demo.add_argument("--etcd-dir", type=local_path, metavar="DIR", help="other etcd binaries")
-    eras = "whose scripts, pods and operators: 4.5, 4.10, 4.12, 4.16 (unless told), 4.19, newest"
-    demo.add_argument("--release", dest="era", default="4.16", metavar="RELEASE", help=eras)
+    demo.add_argument("--drill", metavar="NAME", help="an incident to practise; “list” names them all")
+    demo.add_argument("--nodes", type=int, metavar="N", help=f"number of nodes (default: {NODES})")
+    demo.add_argument("--etcd-dir", type=local_path, metavar="DIR", help="use the etcd in this directory")
+    release_help = "OpenShift release to simulate: 4.5, 4.10, 4.12, 4.16 (default), 4.19 or newest"
+    demo.add_argument("--release", dest="era", default="4.16", metavar="RELEASE", help=release_help)
     demo.add_argument("--era", default=argparse.SUPPRESS, help=argparse.SUPPRESS)  # its former name
-    demo.add_argument("--ssh-server", choices=("auto", "openssh", "builtin"), default="auto")
+    demo.add_argument(
+        "--ssh-server",
+        choices=("auto", "openssh", "builtin"),
+        default="auto",
+        help="SSH server of the simulated nodes (default: auto)",
+    )
     demo.add_argument(
         "--no-ssh",
         dest="ssh_server",
         action="store_const",
         const="none",
-        help="hosts that are reached through the Kubernetes API alone",
+        help="make the nodes reachable only through the Kubernetes API",
     )
     demo.add_argument("--no-mouse", action="store_true", help=argparse.SUPPRESS)
 
@@ -72,7 +84,9 @@ def _demo(options: argparse.Namespace) -> int:
     from etcdtui.ui.demo import DemoTui
 
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
-        raise ConfigError("The demo's dashboard needs a terminal.", "Without one: etcdtui lab up DIR.")
+        raise ConfigError(
+            "The demo's dashboard needs a terminal.", "To start only the cluster, run: etcdtui lab up DIR"
+        )
     with running_lab(options, NODES if options.nodes is None else options.nodes) as (lab, cluster):
         if vars(options).get("read_only"):
             cluster = replace(cluster, read_only=True)
@@ -87,7 +101,10 @@ def _demo(options: argparse.Namespace) -> int:
 
 @contextmanager
 def running_lab(options: argparse.Namespace, nodes: int) -> Iterator[tuple[Lab, ClusterConfig]]:
-    """A lab with the configuration of its cluster. It also holds the records of what is done to it."""
+    """Start a lab and yield it with its cluster's configuration.
+
+    The state directory is moved into the lab, so that the journal of the demo stays there.
+    """
     from etcdtui.config import clusters as config
     from etcdtui.lab.demo import Lab
 

@@ -1,4 +1,4 @@
-"""``etcdtui diagnose``: what is wrong with each member and why, also where it runs but is slow."""
+"""The diagnose command, which reports what is wrong with each member and why, even if it is only slow."""
 
 from __future__ import annotations
 
@@ -21,15 +21,19 @@ if TYPE_CHECKING:
 
 
 def register(commands: Commands, shared: Shared) -> None:
-    """``etcdtui diagnose``."""
+    """Add the ``diagnose`` command."""
     command = commands.add_parser(
         "diagnose",
         parents=[shared.where, shared.json],
-        codes="0 nothing is wrong, 1 something is, 3 cannot tell",
+        description="Find out why a member is down or slow, and show the evidence and the next step.",
+        examples=("etcdtui diagnose", "etcdtui diagnose masternode3"),
+        codes={0: "no problem was found", 1: "a problem was found", 3: "the state is unknown"},
     )
-    command.add_argument("node", metavar="NODE", nargs="?", help="by default every member")
-    command.add_argument("--audit", action="store_true", help="name the account behind large requests")
-    command.set_defaults(run=_run, could_not=UNKNOWN)
+    command.add_argument("node", metavar="NODE", nargs="?", help="the node to diagnose (default: all)")
+    command.add_argument(
+        "--audit", action="store_true", help="read the audit log to find the account behind large requests"
+    )
+    command.set_defaults(run=_run, error_exit_code=UNKNOWN)
 
 
 def _run(options: argparse.Namespace) -> int:
@@ -45,19 +49,24 @@ def _run(options: argparse.Namespace) -> int:
         await_sources(cluster, SETTLE, LONGEST)
         view = cluster.view()
         members = [member_called(view, options.node)] if options.node else list_members(view)
-        cluster.profile()  # first: the processes of the other questions would stand in it as load
+        # Profile first, because the processes of the other probes would show up as load.
+        cluster.profile()
         if options.audit:
             cluster.read_audit()
         view = cluster.view()
-        explained = {one for one, found in find_bottlenecks(view).items() if found.sure is not Sure.UNSURE}
-        # A slow cluster answers probes late: they are left out where the profile explains all that is seen.
+        explained = {
+            member_id
+            for member_id, bottleneck in find_bottlenecks(view).items()
+            if bottleneck.sure is not Sure.UNSURE
+        }
+        # A slow cluster is slow to answer probes, so skip them if the profile explains every symptom.
         if not explained or not all(row.well or row.member.id in explained for row in member_rows(view)):
             view = diagnose_members(cluster, also=[member.id for member in members])
     finally:
         cluster.close()
     unprobed = Probe(began=view.profile.at if view.profile else view.now, took=0.0)
-    view = replace(view, probes={**{one.id: unprobed for one in members}, **view.probes})
-    found = [examine(view, one.id, view.probes[one.id]) for one in members]
+    view = replace(view, probes={**{member.id: unprobed for member in members}, **view.probes})
+    found = [examine(view, member.id, view.probes[member.id]) for member in members]
     found = [_doubt_unmeasured(view, one) for one in found]
     found.sort(key=lambda one: (not one.ails, one.cause is Cause.WAITS, one.name))
     if options.json:
@@ -73,13 +82,13 @@ def _run(options: argparse.Namespace) -> int:
 
 
 def _doubt_unmeasured(view: ClusterView, seen: Examination) -> Examination:
-    """What was not measured is no evidence of health."""
+    """Mark a healthy diagnosis as unsure if the member's performance could not be measured."""
     from etcdtui.model.diagnosis.causes import Sure
 
     profile = view.profile.member(seen.member_id) if view.profile else None
     if seen.ails or profile is None or profile.problem is None:
         return seen
-    what = f"{seen.name} answers, but its speed could not be measured"
+    what = f"{seen.name} is responding, but its speed could not be measured"
     return replace(seen, what=what, sure=Sure.UNSURE, because=(profile.problem.message,))
 
 
@@ -97,7 +106,7 @@ def _word_step(view: ClusterView, seen: Examination) -> str:
         return word_step(seen.cause)
     way = advise_member(view, health, row)
     if way.kind is WayKind.REPAIR and (first := health.member(way.member_id or 0)) is row:
-        return f"{seen.step}. The plan: {name_command('fix', first.member.label, '--dry-run')}"
+        return f"{seen.step}. To see the plan, run: {name_command('fix', first.member.label, '--dry-run')}"
     return way.sentence
 
 

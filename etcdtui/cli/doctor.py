@@ -1,4 +1,4 @@
-"""``etcdtui doctor``: would the procedures work if they were needed now?"""
+"""The doctor command, which checks whether the procedures would work if they were needed now."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from etcdtui.procedures.doctor.results import Result, State, choose_exit_code
 from etcdtui.terminal_output import Ticker, fitted
 from etcdtui.text import clean, listed
 
-DETAILS = 3  # lines of details that a result shows
+DETAILS = 3  # per result
 _SIGNS = {State.OK: "✓", State.FAILED: "✗", State.UNCHECKED: "?", State.UNCONFIGURED: "–"}
 _WORDS = {
     State.FAILED: "failed",
@@ -29,14 +29,16 @@ _INDENT = " " * 12
 
 
 def register(commands: Commands, shared: Shared) -> None:
-    """``etcdtui doctor``."""
+    """Add the ``doctor`` command."""
     command = commands.add_parser(
         "doctor",
         parents=[shared.where, shared.json],
-        description="Checks logins, rights, hosts, stores, keys and backups. Changes nothing.",
-        codes="0 nothing is broken, 1 something is, 3 a check got no answer",
+        description="Check that you could back up, repair and restore this cluster right now. Tests logins, "
+        "permissions, hosts, stores, keys and backups, and changes nothing.",
+        examples=("etcdtui doctor",),
+        codes={0: "no check failed", 1: "a check failed", 3: "a check got no response"},
     )
-    command.set_defaults(run=_run, could_not=UNKNOWN)
+    command.set_defaults(run=_run, error_exit_code=UNKNOWN)
 
 
 def _run(options: argparse.Namespace) -> int:
@@ -45,7 +47,8 @@ def _run(options: argparse.Namespace) -> int:
     from etcdtui.procedures.doctor.hosts import explain_hostless
 
     config = cluster_config(options)
-    cluster = cluster_of(replace(config, read_only=True))  # else it would delete debug pods that were left
+    # Read-only, because it would otherwise delete leftover debug pods.
+    cluster = cluster_of(replace(config, read_only=True))
     ticker = Ticker(sys.stderr)
     ticker.over(f"Checking {clean(config.name, 60)}…")
     cluster.start()
@@ -62,14 +65,15 @@ def _run(options: argparse.Namespace) -> int:
         told = {"schema": 1, "cluster": config.name, "at": view.now, "exit_code": code, "checks": checks}
         print(json.dumps(told, indent=2))
     else:
-        hosts = () if explain_hostless(view) else {host.name for host in view.hosts}  # they are not all
+        # Without the full list of hosts, no result can be said to apply to all of them.
+        hosts = () if explain_hostless(view) else {host.name for host in view.hosts}
         for line in format_results(config.name, results, hosts):
             print(line)
     return code
 
 
 def _aim_commands(result: Result, options: argparse.Namespace) -> Result:
-    """A cure must reach the cluster that was checked, not the default one."""
+    """Make the suggested commands target the cluster that was checked, not the default one."""
     where = list_where(options)
     aimed = (c + where if c[0] == "etcdtui" and c[1:2] != ("help",) else c for c in result.commands)
     return replace(result, commands=tuple(aimed))
@@ -87,7 +91,7 @@ def format_results(cluster: str, results: Sequence[Result], hosts: Collection[st
         yield from (fitted(_INDENT + clean(note)) for note in (*notes, result.cure) if note)
         yield from (f"{_INDENT}  {clean(shlex.join(command), 4000)}" for command in result.commands)
         if result.blocked:
-            yield fitted(f"{_INDENT}So not checked: {', '.join(result.blocked)}.")
+            yield fitted(f"{_INDENT}Skipped as a result: {', '.join(result.blocked)}.")
     counts = Counter(result.state for result in results)
     totals = ", ".join(f"{counts[state]} {word}" for state, word in _WORDS.items() if counts[state])
     yield f"\n{clean(cluster)}: {totals}."

@@ -1,4 +1,4 @@
-"""`etcdtui demo --drill`: damages a lab, opens the user interface for it, and reports the result."""
+"""Runs `etcdtui demo --drill`: injects a fault into a lab, opens the dashboard, and reports the result."""
 
 from __future__ import annotations
 
@@ -29,19 +29,19 @@ LIST = "list"
 def drill(
     options: argparse.Namespace, start_lab: Callable[[int], AbstractContextManager[tuple[Lab, ClusterConfig]]]
 ) -> int:
-    """Exit codes 0: the goal was reached; 1: it was not."""
+    """Run a drill. Return 0 if its goal was reached, otherwise 1."""
     name: str = options.drill
     if name == LIST:
         print("\n".join(words.listing(DRILLS)))
         return REACHED
     chosen = drill_of(name)
     if options.nodes not in (None, chosen.nodes):
-        raise ConfigError(f"The drill {name} has {chosen.nodes} nodes.", "Leave --nodes away.")
+        raise ConfigError(f"The drill {name} has {chosen.nodes} nodes.", "Omit --nodes.")
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
-        raise ConfigError("A drill needs a terminal.", "etcdtui demo --drill list needs none.")
+        raise ConfigError("A drill needs a terminal.", "Only etcdtui demo --drill list works without one.")
     with start_lab(chosen.nodes) as (lab, cluster):
         scene = DrillSession(chosen, lab, cluster, state_directory())
-        print("bringing the situation about")
+        print("setting up the incident")
         scene.set(print)
         print("\n".join(words.briefing(chosen, lab.directory)))
         try:
@@ -63,18 +63,18 @@ def _run(scene: DrillSession, config: ClusterConfig, *, mouse: bool) -> None:
         operations = Operations(cluster, state_directory())
         return EtcdTui(ObservedCluster(cluster, scene.noted), operations, find_in_lab)
 
-    _ask("Press enter to open etcdtui. ")
+    _ask("Press Enter to open etcdtui. ")
     scene.begin()
     while True:
         open_dashboard(config, make_app, mouse=mouse)
-        print("looking at the lab")
+        print("checking the lab")
         lacks = scene.state().lacks(scene.drill.nodes)
         if not lacks or not _again(scene, lacks):
             return
 
 
 def _again(scene: DrillSession, lacks: tuple[str, ...]) -> bool:
-    """Ask whether to return to etcdtui. Manual work on the machines can be requested here."""
+    """Ask whether to return to the dashboard. The same prompt accepts manual actions on the machines."""
     print("\n".join(words.unreached(lacks)))
     while True:
         line = _ask("drill> ")
@@ -93,7 +93,7 @@ def _again(scene: DrillSession, lacks: tuple[str, ...]) -> bool:
 
 
 def _ask(prompt: str) -> str | None:
-    """Typed text; None at the end of input."""
+    """Return the line that the user types, or None at the end of input."""
     try:
         return input(prompt).strip()
     except EOFError:

@@ -1,4 +1,4 @@
-"""``etcdtui extract``: objects of a backup as manifests, without a cluster."""
+"""The extract command, which prints the objects in a backup as manifests, without a cluster."""
 
 from __future__ import annotations
 
@@ -29,33 +29,49 @@ if TYPE_CHECKING:
     from etcdtui.openshift.objects.backup_objects import StoredObject
 
 WHOLE, INCOMPLETE = 0, 1
-NAMED: Final = 5  # objects in one message
-# What others need before them, since oc applies a file from the top.
+NAMED: Final = 5
+# Other objects depend on these kinds, and oc applies a file from top to bottom.
 _FIRST: Final = ("customresourcedefinitions", "namespaces", "serviceaccounts", "secrets", "configmaps")
 # The API server's own records, which it does not serve.
 _INTERNAL: Final = ("", "health", "masterleases", "peerserverleases", "ranges")
 
 
 def register(commands: Commands, shared: Shared) -> None:
-    """``etcdtui extract``."""
+    """Add the ``extract`` command."""
     command = commands.add_parser(
         "extract",
         parents=[shared.where],
-        description="Prints what oc apply -f accepts. Needs no cluster. Secrets are masked.",
-        codes="0 complete, 1 incomplete or none found, 2 not read",
+        description="Print objects from a backup as manifests for oc apply -f. No cluster is needed. "
+        "Secrets are masked by default.",
+        examples=("etcdtui extract snapshot.db configmaps/settings -n shop",),
+        codes={
+            0: "all selected objects were printed",
+            1: "the output is incomplete, or no object matched",
+            2: "the backup could not be read",
+        },
     )
-    command.add_argument("backup", metavar="BACKUP", help="a file, archive, folder or stamp")
-    command.add_argument("what", nargs="?", default="", metavar="KIND[/NAME]", help="by default every kind")
-    command.add_argument("-n", "--namespace", default="", help="by default all, and objects without one")
-    command.add_argument("-o", "--output", choices=("yaml", "json"), default="yaml")
-    command.add_argument("--file", type=local_path, metavar="FILE", help="write a new file, with mode 0600")
+    command.add_argument("backup", metavar="BACKUP", help="a file, archive, directory or time stamp")
+    command.add_argument(
+        "what", nargs="?", default="", metavar="KIND[/NAME]", help="the objects to print (default: all)"
+    )
+    command.add_argument(
+        "-n", "--namespace", default="", help="only this namespace (default: all, and cluster-scoped objects)"
+    )
+    command.add_argument(
+        "-o", "--output", choices=("yaml", "json"), default="yaml", help="output format (default: yaml)"
+    )
+    command.add_argument("--file", type=local_path, metavar="FILE", help="write to a new file with mode 0600")
     command.add_argument("--with-secrets", action="store_true", help="do not mask secrets")
     command.set_defaults(run=_run)
 
 
 @dataclass(slots=True)
 class _Extract:
-    """``documents``: each after its place in the order. ``gaps``: the objects for each sentence."""
+    """The rendered objects, and what to report about them.
+
+    ``documents`` holds the sort rank, key and text of each object. ``omissions`` maps a message to the
+    objects that it applies to.
+    """
 
     documents: list[tuple[int, str, str]] = field(default_factory=list)
     gaps: dict[str, list[KeyName]] = field(default_factory=dict)
@@ -72,7 +88,7 @@ def _run(options: argparse.Namespace) -> int:
         with show_progress(lambda done, total: f"{done * 100 // max(total, 1)} % verified", snapshot) as tell:
             proof = prove(snapshot, progress=tell)
         if proof.failed:
-            raise NotAllowed(proof.verdict, "Name the snapshot of another backup.", code=Refusal.BAD_BACKUP)
+            raise NotAllowed(proof.verdict, "Use the snapshot of another backup.", code=Refusal.BAD_BACKUP)
         objects = read_objects(
             snapshot, backup.find_resources(), lambda name: is_selected(name, options.what, options.namespace)
         )
@@ -85,7 +101,9 @@ def _run(options: argparse.Namespace) -> int:
 
 
 def is_selected(name: KeyName, what: str, namespace: str) -> bool:
-    """``what``: ``KIND[.GROUP][/NAME]``, or empty."""
+    """Return whether the object matches the namespace and the selector, which is ``KIND[.GROUP][/NAME]`` or
+    empty.
+    """
     if (namespace and name.namespace != namespace) or (name.kind in _INTERNAL and not name.group):
         return False
     return not what or name.matches(what)
@@ -94,11 +112,11 @@ def is_selected(name: KeyName, what: str, namespace: str) -> bool:
 def _check_target(file: Path | None, with_secrets: bool) -> None:
     if file is not None and os.path.lexists(file):
         raise taken(file)
-    with suppress(OSError):  # an output without a descriptor is no file
+    with suppress(OSError):  # a stream without a file descriptor is not a file
         if with_secrets and file is None and stat.S_ISREG(os.fstat(sys.stdout.fileno()).st_mode):
             raise NotAllowed(
-                "Secrets are not written to a redirected output, which others may read.",
-                "Use --file FILE: it gets mode 0600.",
+                "Refusing to write secrets to redirected output, which others may be able to read.",
+                "Use --file FILE, which creates the file with mode 0600.",
                 code=Refusal.UNSAFE_FILE,
             )
 
@@ -125,13 +143,18 @@ def _render(objects: Iterable[StoredObject], output: str, with_secrets: bool) ->
 
 
 def _join(documents: list[str], output: str) -> bytes:
-    """JSON is no List: oc checks that more strictly than the server, and refuses what the server printed."""
+    """Concatenate the documents.
+
+    JSON objects are not wrapped in a List, because oc validates a List more strictly than the server does and
+    rejects objects that the server itself printed.
+    """
     return ("---\n" if output == "yaml" else "").join(documents).encode()
 
 
 def _write(content: bytes, file: Path | None) -> None:
     if file is None:
-        sys.stdout.buffer.write(content)  # as UTF-8 in any locale: a replaced character is another value
+        # Write UTF-8 in any locale, because a replaced character would change the value.
+        sys.stdout.buffer.write(content)
         sys.stdout.buffer.flush()
         return
     with Landing(file) as landing:
@@ -150,19 +173,19 @@ def _list_notes(extract: _Extract, options: argparse.Namespace) -> Iterator[str]
         where = f" in the namespace {options.namespace}" if options.namespace else ""
         yield (
             f"This backup has no {options.what or 'object'}{where}. "
-            f"{name_command('verify --contents', options.backup)} lists its kinds and namespaces."
+            f"To list its kinds and namespaces, run: {name_command('verify --contents', options.backup)}"
         )
     if extract.documents and options.file:
         yield f"Wrote {counted(len(extract.documents), 'object')} to {options.file}."
     if extract.masked:
         yield (
-            f"Secrets are masked in {counted(extract.masked, 'object')}, which the API will refuse. "
-            "To get them: --with-secrets --file FILE"
+            f"Secrets are masked in {counted(extract.masked, 'object')}, which the API will reject. "
+            "To include them, add --with-secrets --file FILE"
         )
     if extract.owned:
         yield (
-            f"{counted(extract.owned, 'object')} with ownerReferences: once applied, Kubernetes deletes "
-            "each whose owner is gone or was created again."
+            f"Found {counted(extract.owned, 'object')} with ownerReferences. Once applied, such an object "
+            "is deleted by Kubernetes if its owner is gone or was recreated."
         )
     for gap, names in extract.gaps.items():
         more = f" and {len(names) - NAMED} more" if len(names) > NAMED else ""

@@ -1,4 +1,4 @@
-"""``etcdtui journal``: what was done, when, by whom."""
+"""The journal command, which shows what was done, when and by whom."""
 
 from __future__ import annotations
 
@@ -11,19 +11,21 @@ from etcdtui.terminal_output import fitted
 
 
 def register(commands: Commands, shared: Shared) -> None:
-    """``etcdtui journal``."""
+    """Add the ``journal`` command."""
     command = commands.add_parser(
         "journal",
         parents=[shared.where],
-        codes="0 shown, 2 it cannot be read",
+        description="List the procedures that were run from this machine, or show one run in full.",
+        examples=("etcdtui journal",),
+        codes={0: "the journal was shown", 2: "the journal cannot be read"},
     )
-    command.add_argument("id", nargs="?", metavar="ID", help="one run, in full")
-    command.add_argument("--json", action="store_true", help="as JSON lines")
+    command.add_argument("id", nargs="?", metavar="ID", help="show this run in full")
+    command.add_argument("--json", action="store_true", help="print JSON lines")
     command.set_defaults(run=_run)
 
 
 def _attribute_runs(options: argparse.Namespace) -> None:
-    """Give the selected cluster the runs under a former name that have the members last seen in it."""
+    """Assign to the selected cluster the runs under a former name that match its last known members."""
     from etcdtui.cli.cluster import cluster_config, recall_inventory
     from etcdtui.config.user import state_directory
     from etcdtui.procedures.journal.ownership import ClusterJournal

@@ -1,6 +1,6 @@
-"""``--log-file``: what etcdtui's own loggers say, in a private file of bounded size.
+"""Implements ``--log-file``: writes etcdtui's own log to a private file of limited size.
 
-The loggers of libraries stay out: theirs quote headers and bodies.
+The loggers of libraries are excluded, because they quote headers and bodies.
 """
 
 from __future__ import annotations
@@ -26,9 +26,9 @@ from etcdtui.procedures.journal.writer import without_secrets
 from etcdtui.terminal_output import say
 from etcdtui.text import clean, reason
 
-LIMIT = 5 * 2**20  # bytes of the file, and of the one before it
-AGAIN = 600.0  # seconds after which the same line is written again
-SUBJECTS = 2000  # whose last line is remembered
+LIMIT = 5 * 2**20  # for the log and for its one rotated copy
+AGAIN = 600.0  # seconds before the same line is logged again
+SUBJECTS = 2000  # subjects whose last line is remembered
 
 # Messages of other exceptions may quote what was parsed, or a response with its headers.
 _HARMLESS = (EtcdTuiError, OSError, AttributeError, NameError, ImportError, ArithmeticError, IndexError)
@@ -37,21 +37,22 @@ _TOKENS = re.compile(
     r"|(?<=Bearer )[\w.~+/=-]+|(?:(?<=Signature=)|(?<=Credential=))[^\s&,]+"
 )
 _SECRET_NAME = re.compile("TOKEN|SECRET|PASS|_KEY", re.IGNORECASE)
-_FIGURE = re.compile(r"(?<![\w.:-])\d+(?:\.\d+)?(?![\w.:])")  # seconds and offsets, no part of a name
+# durations and offsets, but not digits within a name
+_FIGURE = re.compile(r"(?<![\w.:-])\d+(?:\.\d+)?(?![\w.:])")
 
 log = logging.getLogger("etcdtui")
 
 
 @contextmanager
 def write_log(path: Path, words: Sequence[str]) -> Iterator[None]:
-    """Log to ``path`` meanwhile, also what ends a thread. Raises ConfigError."""
+    """Log to ``path`` inside the block, including uncaught exceptions in threads. Raises ConfigError."""
     try:
-        # Resolved, so that a rotation renames the file and not a link to it, such as /dev/stderr.
+        # Resolve the path so that rotation renames the file and not a link to it, such as /dev/stderr.
         handler = _PrivateFile(path.resolve() if path.is_file() else path, "a", LIMIT, backupCount=1)
     except OSError as error:
         raise ConfigError(
             f"The log {clean(str(path))} cannot be written: {reason(error)}.",
-            "Name another file with --log-file.",
+            "Pass another path to --log-file.",
         ) from error
     handler.setFormatter(_Formatter("%(asctime)s %(process)d %(levelname)s %(module)s: %(message)s"))
     handler.addFilter(_Changes())
@@ -72,7 +73,7 @@ def write_log(path: Path, words: Sequence[str]) -> Iterator[None]:
         threading.excepthook = usual
         log.setLevel(level)
         log.removeHandler(handler)
-        with suppress(OSError):  # of a line that could not be written before
+        with suppress(OSError):  # flushing a line that failed earlier fails again
             handler.close()
         if handler.trouble:
             say(f"etcdtui: The log {clean(str(path))} is incomplete: {handler.trouble}.", sys.stderr)
@@ -82,7 +83,7 @@ class _PrivateFile(RotatingFileHandler):
     trouble = ""
 
     def _open(self) -> TextIOWrapper:
-        # Not blocking: a pipe that nobody reads must not hold up a procedure.
+        # Non-blocking, so that a pipe that nobody reads cannot stall a procedure.
         descriptor = os.open(self.baseFilename, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NONBLOCK, 0o600)
         try:
             if stat.S_ISREG(os.fstat(descriptor).st_mode):
@@ -93,12 +94,15 @@ class _PrivateFile(RotatingFileHandler):
         return open(descriptor, "a", encoding="utf-8", errors="replace")
 
     def handleError(self, record: logging.LogRecord) -> None:
-        """Told at the end: logging would print a traceback over the screen."""
+        """Save the error to report it on exit, instead of printing a traceback over the screen."""
         self.trouble = reason(sys.exception() or OSError())
 
 
 class _Changes(logging.Filter):
-    """Drops a line that repeats the last one about its subject: ``extra={"about": …}``, else its text."""
+    """Drops a line that repeats the previous line about the same subject.
+
+    The subject is given by ``extra={"about": …}`` and defaults to the text of the line.
+    """
 
     def __init__(self) -> None:
         super().__init__()
@@ -119,7 +123,7 @@ class _Changes(logging.Filter):
 
 
 class _Formatter(logging.Formatter):
-    """One line a record, then its traceback; without secrets, and without anything that a terminal obeys."""
+    """Formats a record as one line plus its traceback, without secrets or terminal control characters."""
 
     def format(self, record: logging.LogRecord) -> str:
         record.message, record.asctime = record.getMessage(), self.formatTime(record)
@@ -131,7 +135,7 @@ class _Formatter(logging.Formatter):
 
 
 def _describe_failure(error: BaseException | None) -> Iterator[str]:
-    """The error, then its causes."""
+    """Yield the traceback of the error, followed by those of its causes."""
     seen: list[BaseException] = []
     while error is not None and error not in seen:
         yield "Caused by:\n" if seen else "Traceback (most recent call last):\n"

@@ -25,6 +25,7 @@ from etcdtui.cli.options import (
     Commands,
     Parser,
     add_log_option,
+    format_introduction,
     list_where,
     local_path,
     offer_log,
@@ -37,31 +38,33 @@ from etcdtui.text import clean
 
 UNREAD = 141  # the reader closed the pipe, as head does; shells report SIGPIPE with this code
 COMMANDS: Mapping[str, tuple[str, str]] = {
-    "status": ("status", "verdict, members and findings"),
-    "diagnose": ("diagnose", "why a member is down or slow, and the culprit"),
-    "doctor": ("doctor", "would it all work at 3 a.m.? Changes nothing"),
+    "status": ("status", "show the cluster's health, members and findings"),
+    "diagnose": ("diagnose", "find out why a member is down or slow"),
+    "doctor": ("doctor", "check that backup, repair and restore would work"),
     "backup": ("backup.backups", "take and verify a backup, and copy it off the cluster"),
-    "backups": ("backup.backups", "the backups in every place"),
-    "prune": ("backup.backups", "remove old backups by your rules"),
+    "backups": ("backup.backups", "list the backups in every location"),
+    "prune": ("backup.backups", "remove old backups according to your retention rules"),
     "verify": ("backup.verify", "verify the files of a backup byte by byte"),
-    "space": ("space", "what fills the database, or a backup"),
-    "extract": ("extract", "objects of a backup, as YAML or JSON"),
-    "maintenance": ("maintenance", "may this node go down now?"),
-    "fetch": ("backup.fetch", "bring a backup back from a store"),
-    "rehearse": ("backup.rehearse", "restore a backup into a throw-away etcd, and compare"),
-    "defrag": ("procedure", "defragment the members, one after another"),
+    "space": ("space", "show what takes up space in the database or a backup"),
+    "extract": ("extract", "print objects from a backup as YAML or JSON"),
+    "maintenance": ("maintenance", "check whether a node can be taken down now"),
+    "fetch": ("backup.fetch", "download a backup from a store"),
+    "rehearse": ("backup.rehearse", "test a backup by restoring it into a temporary etcd"),
+    "defrag": ("procedure", "defragment the members one at a time"),
     "fix": ("procedure", "repair a member in place"),
-    "recover": ("recover", "put a deleted namespace or object back from a backup"),
-    "restore": ("restore", "is a restore needed, and how: the plan"),
-    "resume": ("resume", "continue what was interrupted"),
-    "journal": ("journal", "what was done, when, by whom"),
-    "demo": ("demo", "real etcd in an imitated cluster, and the dashboard"),
-    "lab": ("demo", "the demo's control plane alone"),
-    "completion": ("completion", "a script that completes commands in bash or zsh"),
-    "help": ("manual", "the manual, page by page"),
+    "recover": ("recover", "recover a deleted namespace or object from a backup"),
+    "restore": ("restore", "show whether a restore is needed, and its plan"),
+    "resume": ("resume", "continue an interrupted procedure"),
+    "journal": ("journal", "show what was done, when and by whom"),
+    "demo": ("demo", "try etcdtui on a simulated cluster with real etcd"),
+    "lab": ("demo", "run the demo cluster without the dashboard"),
+    "completion": ("completion", "print a completion script for bash or zsh"),
+    "help": ("manual", "read the manual"),
 }
-"""Module and purpose of each command, in the order of the help. A module is only imported for its commands,
-which stand together."""
+"""The module and summary of each command, in the order of the help.
+
+A module is only imported when one of its commands is used. Commands of the same module must be adjacent.
+"""
 
 log = logging.getLogger(__name__)
 # Without a handler logging would print errors over the screen.
@@ -69,7 +72,7 @@ logging.getLogger("etcdtui").addHandler(logging.NullHandler())
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Run the command line; returns the exit code."""
+    """Run the command line and return the exit code."""
     words = list(sys.argv[1:] if argv is None else argv)
     for name in ("stdout", "stderr"):
         if getattr(sys, name) is None:  # closed before the start
@@ -81,11 +84,11 @@ def main(argv: Sequence[str] | None = None) -> int:
     if words[:1] == ["lab"]:
         from etcdtui.cli.demo import lab
 
-        # argparse would take the first option of the lab for one of etcdtui
+        # The main parser would mistake the lab's first option for one of its own.
         ours = Parser("etcdtui lab", add_help=False, allow_abbrev=False)
         add_log_option(ours)
         options, rest = argparse.ArgumentParser.parse_known_args(ours, words[1:])  # the rest is unchecked
-        vars(options).update(run=lab, could_not=COULD_NOT, words=rest)
+        vars(options).update(run=lab, error_exit_code=COULD_NOT, words=rest)
     else:
         options = _parser(words).parse_args(words)
     with ExitStack() as until_end:
@@ -109,30 +112,30 @@ def _run(options: argparse.Namespace, words: Sequence[str], until_end: ExitStack
         log.info("%s", error.message, exc_info=True)
         more = offer_log() if isinstance(error, Unreachable | AuthFailed | TlsFailed) else ""
         tell(f"etcdtui: {clean(str(error), 4000)} {more}".rstrip(), sys.stderr)
-        return USAGE if isinstance(error, ConfigError) else options.could_not
+        return USAGE if isinstance(error, ConfigError) else options.error_exit_code
     except KeyboardInterrupt:
         return 130
     except Exception as error:
         if isinstance(error, BrokenPipeError) and _unwritable():
             return UNREAD
         if isinstance(error, OSError) and (gone := _unwritable()):
-            # An unwritable result must not look like a verdict.
-            say(f"etcdtui: what it prints cannot be written: {gone}.", sys.stderr)
+            # A failure to write the result must not be mistaken for a verdict.
+            say(f"etcdtui: cannot write to standard output: {gone}.", sys.stderr)
             return BROKEN
         log.exception("etcdtui itself failed")
         if os.environ.get("ETCDTUI_TRACEBACK"):
             raise
         say(
-            f"etcdtui itself failed, which is a defect of it: {type(error).__name__}: {clean(str(error))}. "
-            "Start it again: what was interrupted can be continued. ETCDTUI_TRACEBACK=1 shows where, "
-            "and --log-file PATH records it.",
+            f"etcdtui itself failed with {type(error).__name__}: {clean(str(error))}. This is a bug. "
+            "An interrupted procedure can be resumed when you start etcdtui again. Set ETCDTUI_TRACEBACK=1 "
+            "to see the traceback, or add --log-file PATH to record it.",
             sys.stderr,
         )
         return BROKEN
 
 
 def _unwritable() -> str:
-    """Why standard output cannot be written; empty if it can."""
+    """Return why standard output cannot be written, or "" if it can."""
     try:
         print(flush=True)
     except OSError as error:
@@ -142,19 +145,23 @@ def _unwritable() -> str:
 
 
 def _parser(words: Collection[str] = COMMANDS) -> Parser:
-    """The parser for ``words``: only their commands know their options."""
+    """Build the parser. Only the commands that appear in ``args`` get their options."""
     given = shared()
-    parser = Parser(
-        prog="etcdtui",
-        description="Look after the etcd cluster of an OpenShift control plane.",
-        parents=[given.where],
-        epilog="Without a command: the dashboard. Try it without a cluster: etcdtui demo. The manual: "
-        "etcdtui help",
+    parser = Parser(prog="etcdtui", parents=[given.where])
+    parser.introduction = format_introduction(
+        "Monitor, back up, repair and restore the etcd cluster of an OpenShift control plane. Without a "
+        "command, open the dashboard.",
+        (
+            "etcdtui demo                     # try it without a cluster",
+            "etcdtui --ssh core@masternode1   # open the dashboard",
+            "etcdtui status                   # print the cluster's health",
+            "etcdtui help                     # read the manual",
+        ),
     )
     parser.add_argument("--version", action="version", version=f"etcdtui {__version__}")
-    parser.add_argument("--no-mouse", action="store_true", help="leave the mouse to the terminal")
+    parser.add_argument("--no-mouse", action="store_true", help="do not capture the mouse")
     add_log_option(parser)
-    parser.set_defaults(run=dashboard.run, could_not=COULD_NOT)
+    parser.set_defaults(run=dashboard.run, error_exit_code=COULD_NOT)
     commands = Commands(parser, {name: purpose for name, (_, purpose) in COMMANDS.items()}, _parser)
     wanted = {COMMANDS[word][0] for word in words if word in COMMANDS}
     for module, names in groupby(COMMANDS, lambda name: COMMANDS[name][0]):

@@ -1,4 +1,4 @@
-"""`etcdtui maintenance`: whether a node may go down now."""
+"""The maintenance command, which checks whether a node can be taken down now."""
 
 from __future__ import annotations
 
@@ -18,14 +18,17 @@ if TYPE_CHECKING:
 
 
 def register(commands: Commands, shared: Shared) -> None:
-    """``etcdtui maintenance``."""
+    """Add the ``maintenance`` command."""
     command = commands.add_parser(
         "maintenance",
         parents=[shared.where, shared.json],
-        codes="0 it may, 1 it may not, 3 not known",
+        description="Check whether a control plane node can safely be taken down now, for example for a "
+        "reboot. Changes nothing.",
+        examples=("etcdtui maintenance masternode2",),
+        codes={0: "the node can be taken down", 1: "it must stay up", 3: "the state is unknown"},
     )
-    command.add_argument("node", metavar="NODE")
-    command.set_defaults(run=_run, could_not=UNKNOWN)
+    command.add_argument("node", metavar="NODE", help="the node that you want to take down")
+    command.set_defaults(run=_run, error_exit_code=UNKNOWN)
 
 
 def _run(options: argparse.Namespace) -> int:
@@ -33,7 +36,7 @@ def _run(options: argparse.Namespace) -> int:
 
 
 def maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int:
-    """Exit codes 0: it may go down now; 1: it may not; 3: unknown."""
+    """Print whether the node can be taken down now. Return 0 if it can, 1 if not, and 3 if unknown."""
     from etcdtui.model.advice.maintenance import may_take_down
     from etcdtui.monitoring.diagnoses import diagnose_members
 

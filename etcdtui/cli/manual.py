@@ -1,4 +1,4 @@
-"""``etcdtui help``: the manual as text, for a terminal, a pager or a file."""
+"""The help command, which prints the manual as text for a terminal, a pager or a file."""
 
 from __future__ import annotations
 
@@ -10,12 +10,14 @@ from etcdtui.terminal_output import silence
 
 
 def register(commands: Commands, shared: Shared) -> None:
-    """``etcdtui help``."""
+    """Add the ``help`` command."""
     command = commands.add_parser(
         "help",
-        description="Without a topic: all pages. Exit codes: 0 shown, 64 there is no such page.",
+        description="Print a page of the manual. Without a topic, list the pages.",
+        examples=("etcdtui help restore",),
+        codes={0: "the page was shown", 64: "there is no such page"},
     )
-    command.add_argument("topic", nargs="?", metavar="TOPIC", help="as etcdtui help lists them")
+    command.add_argument("topic", nargs="?", metavar="TOPIC", help="a topic from the list of etcdtui help")
     command.set_defaults(run=_run)
 
 
@@ -37,10 +39,10 @@ def _contents() -> str:
     wide = max(len(each.topic) for each in known)
     return "\n".join(
         [
-            "The manual of etcdtui. One page of it: etcdtui help TOPIC",
+            "The etcdtui manual. To read a page, run: etcdtui help TOPIC",
             "",
             *(f"  {each.topic:<{wide}}  {each.title}" for each in known),
             "",
-            "Options of a command: etcdtui COMMAND --help",
+            "To see the options of a command, run: etcdtui COMMAND --help",
         ]
     )

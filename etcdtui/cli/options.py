@@ -1,4 +1,4 @@
-"""Command line parser, and options shared by several commands as parent parsers."""
+"""The command line parser, and parent parsers for the options that several commands share."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import argparse
 import logging
 import os
 import sys
+import textwrap
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import takewhile
@@ -18,40 +19,49 @@ from etcdtui.text import clean
 if TYPE_CHECKING:
     from etcdtui.model.backups.retention import Rule
 
-COULD_NOT, UNKNOWN = 2, 3  # other failures, and unknown results of commands that check something
+COULD_NOT, UNKNOWN = 2, 3  # a command failed; a check could not reach a verdict
 USAGE = 64  # bad arguments or configuration; 0 to 3 are verdicts
 BROKEN = 70  # etcdtui itself failed, or its output cannot be written
-COMMON_CODES = f"{USAGE} bad arguments or configuration, {BROKEN} etcdtui itself failed"
+COMMON_CODES = {USAGE: "bad arguments or configuration", BROKEN: "etcdtui itself failed"}
 LOG_VARIABLE = "ETCDTUI_LOG_FILE"
-NEAR = 0.7  # similarity from which another word is suggested
+HELP_WIDTH = 78  # columns
+NEAR = 0.7
 
 
 class Parser(argparse.ArgumentParser):
-    """Answers a mistyped command or option with the closest one. argparse exits with 2 for bad arguments,
-    which is a verdict here."""
+    """An argument parser that suggests the closest match for a mistyped command or option.
+
+    argparse exits with 2 for bad arguments. Here 2 is a verdict, so this parser exits with 64.
+    """
 
     commands: Mapping[str, object] = MappingProxyType({})
+    introduction = ""  # what the command does, with examples
+
+    def format_help(self) -> str:
+        """Return the help, with the introduction above the usage."""
+        return self.introduction + super().format_help()
 
     def error(self, message: str) -> NoReturn:
         self.print_usage(sys.stderr)
         self.exit(USAGE, f"{self.prog}: {message}\n")
 
     def parse_known_args(self, args: Any = None, namespace: Any = None) -> tuple[Any, list[str]]:
-        if self.commands:  # argparse would take the value of an unknown option for a command
+        if self.commands:  # argparse would mistake the value of an unknown option for a command
             words = sys.argv[1:] if args is None else args
             self._check_options(takewhile(lambda word: word not in self.commands, words))
         found, unknown = super().parse_known_args(args, namespace)
         self._check_options(unknown)
-        # Before Python 3.12.7 argparse drops an optional word that follows an option.
+        # Before Python 3.12.7, argparse drops an optional positional argument that follows an option.
         for action in self._get_positional_actions():
             if unknown and action.nargs == "?" and getattr(found, action.dest) == action.default:
                 setattr(found, action.dest, unknown.pop(0))
-        if unknown and not self.commands:  # else argparse shows the usage of etcdtui instead of this command
+        # Otherwise argparse would show the usage of etcdtui instead of this command's.
+        if unknown and not self.commands:
             self.error(f"unrecognized arguments: {' '.join(unknown)}")
         return found, unknown
 
     def _check_options(self, words: Iterable[str]) -> None:
-        """Refuse the first unknown option; one that is cut short is known."""
+        """Reject the first unknown option. An abbreviation of a known option is accepted."""
         options = self._option_string_actions
         for word in words:
             name = word.partition("=")[0]
@@ -71,20 +81,40 @@ class Parser(argparse.ArgumentParser):
         near = " or ".join(closest(word, list(known)))
         hint = f" Did you mean: {near}?" if near else ""
         said = f"{self.prog}: There is no {kind} {clean(word, 60)!r}.{hint}"
-        self.exit(USAGE, f"{said}\nAll {kind}s: {self.prog} --help\n")
+        self.exit(USAGE, f"{said}\nTo see all {kind}s, run: {self.prog} --help\n")
 
 
 def closest(word: str, known: Sequence[str]) -> list[str]:
-    """The known words that begin with this one, else the one most like it, if any is near."""
+    """Return the choices that start with ``word``, or else the most similar one, if any is close enough."""
     import difflib
 
     begun = [name for name in known if word and name.startswith(word)]
     return begun or difflib.get_close_matches(word, known, n=1, cutoff=NEAR)
 
 
+def format_introduction(description: str, examples: Sequence[str]) -> str:
+    """Format the opening of a help text: what the command does, and how to call it."""
+    lines = [
+        *textwrap.wrap(description, HELP_WIDTH, break_on_hyphens=False),
+        "",
+        "examples:" if len(examples) > 1 else "example:",
+        *(f"  {example}" for example in examples),
+    ]
+    return "\n".join(lines) + "\n\n"
+
+
+def _format_exit_codes(codes: Mapping[int, str]) -> str:
+    """Format a command's exit codes together with those that all commands share."""
+    meanings = {**COMMON_CODES, **codes}
+    return "\n".join(["exit codes:", *(f"  {code:<3} {meanings[code]}" for code in sorted(meanings))])
+
+
 class Commands:
-    """The commands of a parser. ``purposes`` has the line of each in the list of ``etcdtui --help``.
-    ``build_all`` makes a parser in which every command knows its options."""
+    """Adds commands to a parser.
+
+    ``summaries`` has each command's line in ``etcdtui --help``. ``build_all`` builds a parser in which every
+    command has its options.
+    """
 
     def __init__(self, parser: Parser, purposes: Mapping[str, str], build_all: Callable[[], Parser]) -> None:
         self.build_all = build_all
@@ -92,13 +122,28 @@ class Commands:
         parser.commands = self._parsers.choices
         self._purposes = purposes
 
-    def add_parser(self, name: str, *, description: str = "", codes: str = "", **options: Any) -> Parser:
-        """``codes``: the exit codes of this command, besides those that every command has."""
-        if codes:
-            description = f"{description} Exit codes: {codes}, {COMMON_CODES}.".strip()
+    def add_parser(
+        self,
+        name: str,
+        *,
+        description: str = "",
+        examples: Sequence[str] = (),
+        codes: Mapping[int, str] | None = None,
+        **options: Any,
+    ) -> Parser:
+        """Add a command whose help opens with ``description`` and ``examples`` and ends with its exit codes.
+
+        The exit codes that all commands share are added to ``codes``.
+        """
         command = self._parsers.add_parser(
-            name, help=self._purposes[name], description=description or None, **options
+            name,
+            help=self._purposes[name],
+            epilog=_format_exit_codes(codes) if codes else None,
+            formatter_class=argparse.RawDescriptionHelpFormatter,
+            **options,
         )
+        if description:
+            command.introduction = format_introduction(description, examples)
         add_log_option(command)
         return command
 
@@ -109,34 +154,34 @@ def add_log_option(parser: argparse.ArgumentParser) -> None:
         type=local_path,
         metavar="PATH",
         default=argparse.SUPPRESS,
-        help=f"append connections, commands and tracebacks to it; or set {LOG_VARIABLE}",
+        help=f"log connections, commands and tracebacks to this file (or set {LOG_VARIABLE})",
     )
 
 
 @dataclass(frozen=True, slots=True)
 class Shared:
-    """One parser for each group of options."""
+    """A parent parser for each group of shared options."""
 
-    where: Parser  # which cluster
+    where: Parser  # selects the cluster
     json: Parser  # one JSON document at the end
-    events: Parser  # one JSON object a line during the run
+    events: Parser  # one JSON object per line during the run
     metrics: Parser
     keep: Parser
 
 
 def local_path(word: str) -> Path:
-    """A local path. Expands ``~`` even if the shell does not, as in ``--config=~/x``."""
+    """Parse a local path, expanding ``~`` even where the shell does not, as in ``--config=~/x``."""
     return Path(os.path.expanduser(word))
 
 
 def offer_log() -> str:
-    """For a failed connection; empty while a log is written."""
+    """Return the hint to show after a failed connection, or "" if a log is already being written."""
     logged = logging.getLogger("etcdtui").isEnabledFor(logging.INFO)
-    return "" if logged else "To record each attempt to connect, add --log-file PATH."
+    return "" if logged else "To log each connection attempt, add --log-file PATH."
 
 
 def list_where(options: argparse.Namespace) -> tuple[str, ...]:
-    """The options that chose the cluster, for a command that is to reach the same one."""
+    """Return the options that selected the cluster, so that a suggested command can target the same one."""
     given = vars(options)
     names = (name for name in ("config", "cluster", "ssh", "kubeconfig", "context") if name in given)
     return tuple(word for name in names for word in (f"--{name}", str(given[name])))
@@ -144,36 +189,46 @@ def list_where(options: argparse.Namespace) -> tuple[str, ...]:
 
 def shared() -> Shared:
     where, json, events, metrics, keep = (Parser(add_help=False) for _ in range(5))
-    group = where.add_argument_group("which cluster")
+    group = where.add_argument_group("cluster selection")
     suppress = argparse.SUPPRESS
     group.add_argument(
-        "--config", type=local_path, metavar="FILE", default=suppress, help="another clusters.toml"
+        "--config", type=local_path, metavar="FILE", default=suppress, help="use this clusters.toml"
     )
-    group.add_argument("--cluster", metavar="NAME", default=suppress, help="a cluster of clusters.toml")
     group.add_argument(
-        "--ssh", metavar="USER@HOST", default=suppress, help="one control plane node, no configuration"
+        "--cluster", metavar="NAME", default=suppress, help="use this cluster from clusters.toml"
     )
-    group.add_argument("--kubeconfig", metavar="FILE", default=suppress, help="find the hosts by the API")
-    group.add_argument("--context", metavar="NAME", default=suppress, help="of the kubeconfig")
     group.add_argument(
-        "--read-only", action="store_true", default=suppress, help="only look; nothing can be changed"
+        "--ssh",
+        metavar="USER@HOST",
+        default=suppress,
+        help="connect through this control plane node, without a configuration file",
     )
-    json.add_argument("--json", action="store_true", help="as JSON")
-    events.add_argument("--json", action="store_true", help="JSON, one object a line while it runs")
+    group.add_argument(
+        "--kubeconfig", metavar="FILE", default=suppress, help="find the nodes through the Kubernetes API"
+    )
+    group.add_argument("--context", metavar="NAME", default=suppress, help="use this kubeconfig context")
+    group.add_argument(
+        "--read-only", action="store_true", default=suppress, help="refuse all changes to the cluster"
+    )
+    json.add_argument("--json", action="store_true", help="print the result as JSON")
+    events.add_argument("--json", action="store_true", help="print events as JSON, one object per line")
     events.add_argument(
-        "-v", "--verbose", action="store_true", help="what each step found, and what its command printed"
+        "-v", "--verbose", action="store_true", help="show each step's result and command output"
     )
     metrics.add_argument(
-        "--metrics-file", type=local_path, metavar="FILE", help="for node_exporter's textfile collector"
+        "--metrics-file",
+        type=local_path,
+        metavar="FILE",
+        help="write metrics for node_exporter's textfile collector",
     )
     keep.add_argument(
         "--keep",
         type=_keep,
         metavar="RULE",
-        help="for this machine, and for each place instead of its own rule: last=7,days=30,daily=7,weekly=4,"
-        "monthly=6; places without a rule keep everything",
+        help="retention rule, such as last=7,days=30,daily=7,weekly=4,monthly=6. Applies to this machine "
+        "and to every location that has a rule; other locations keep everything",
     )
-    keep.add_argument("--yes", action="store_true", help="remove old backups by your rules without asking")
+    keep.add_argument("--yes", action="store_true", help="remove old backups without asking")
     return Shared(where, json, events, metrics, keep)
 
 

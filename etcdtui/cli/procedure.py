@@ -23,25 +23,38 @@ if TYPE_CHECKING:
 
 
 def register(commands: Commands, shared: Shared) -> None:
-    """``etcdtui defrag`` and ``etcdtui fix``."""
+    """Add the ``defrag`` and ``fix`` commands."""
 
-    def add(name: str, purpose: str, run: Callable[[argparse.Namespace], int]) -> argparse.ArgumentParser:
+    def add_command(
+        name: str, description: str, example: str, run: Callable[[argparse.Namespace], int]
+    ) -> argparse.ArgumentParser:
         command = commands.add_parser(
             name,
             parents=[shared.where, shared.events],
-            description=f"{purpose}. Shows the plan; begins with --yes only.",
-            codes="0 done, nothing to do, or shown with --dry-run, 1 done, but a step was skipped, or --yes "
-            "was not given, 2 not done",
+            description=f"{description} Without --yes, only show the plan.",
+            examples=(f"{example} --dry-run", f"{example} --yes"),
+            codes={
+                0: "done, nothing to do, or the plan was shown with --dry-run",
+                1: "a step was skipped, or --yes was not given",
+                2: "the procedure was refused or did not finish",
+            },
         )
         command.add_argument(
-            "--dry-run", action="store_true", help="show the plan and its commands; run nothing"
+            "--dry-run", action="store_true", help="show the plan and its commands without running them"
         )
-        command.add_argument("--yes", action="store_true", help="confirm all that loses nothing")
+        command.add_argument(
+            "--yes", action="store_true", help="run the plan, and confirm every step that loses no data"
+        )
         command.set_defaults(run=run)
         return command
 
-    add("defrag", "Defragment the members, one after another", _defragment)
-    add("fix", "Repair a member in place", _fix).add_argument("node", metavar="NODE")
+    add_command(
+        "defrag", "Defragment the members one at a time to reclaim disk space.", "etcdtui defrag", _defragment
+    )
+    fix_parser = add_command(
+        "fix", "Diagnose an unhealthy member and repair it in place.", "etcdtui fix masternode3", _fix
+    )
+    fix_parser.add_argument("node", metavar="NODE", help="the node whose member needs repair")
 
 
 def _defragment(options: argparse.Namespace) -> int:
@@ -90,8 +103,11 @@ def run(
     verbose: bool = False,
     measure: bool = False,
 ) -> int:
-    """Exit codes 0: done, or shown as requested; 1: a step was skipped, or
-    the plan was only shown; 2: not done. ``measure``: the plan depends on the members' metrics."""
+    """Plan a procedure, run it if ``yes`` is set, and return the exit code.
+
+    0: it is done, or the plan was shown as requested. 1: a step was skipped, or --yes is missing. 2: it is
+    not done. ``needs_metrics`` means that the plan depends on the members' metrics.
+    """
     from etcdtui.monitoring.readiness import MEASURE, is_measured
 
     with opened(config) as (cluster, operations):
@@ -108,13 +124,13 @@ def run(
         if dry_run or not yes:
             show(procedure, as_json=as_json)
             if not dry_run:
-                tell("etcdtui: nothing was run. Begin it with --yes.", sys.stderr)
+                tell("etcdtui: nothing was run. Add --yes to run this plan.", sys.stderr)
             return GOOD if dry_run else SHORT
         return run_to_end(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
 
 
 def _nothing_to_do(told: NothingToDo, as_json: bool) -> None:
-    """The same event as at the end of a run, because the goal is already reached."""
+    """Report that the goal is already reached. In JSON, this is the event that ends a successful run."""
     if as_json:
         print(json.dumps({"event": "finished", "procedure": "", "ending": "done", "sentence": told.message}))
     else:

@@ -1,4 +1,4 @@
-"""``etcdtui recover``: puts deleted objects back from a backup."""
+"""The recover command, which recreates deleted objects from a backup."""
 
 from __future__ import annotations
 
@@ -19,30 +19,45 @@ if TYPE_CHECKING:
 
 
 def register(commands: Commands, shared: Shared) -> None:
-    """``etcdtui recover``."""
+    """Add the ``recover`` command."""
     command = commands.add_parser(
         "recover",
         parents=[shared.where, shared.events],
-        description="Creates what a backup has and the cluster lacks, through the API. Shows the plan; "
-        "begins with --yes only.",
-        codes="0 done, nothing to do, or shown with --dry-run, 1 a part did not come back, or --yes was not "
-        "given, 2 not done",
+        description="Recover a deleted namespace or object from a backup. Objects that are missing from the "
+        "cluster are created through the API. Without --yes, only show the plan.",
+        examples=(
+            "etcdtui recover 2025-03-14_020000 -n shop --dry-run",
+            "etcdtui recover 2025-03-14_020000 configmaps/settings -n shop --yes",
+        ),
+        codes={
+            0: "done, nothing to do, or the plan was shown with --dry-run",
+            1: "some objects were not recovered, or --yes was not given",
+            2: "the recovery was refused or did not finish",
+        },
     )
     command.add_argument(
-        "backup", metavar="BACKUP", help="a stamp; or a folder, archive or file, which is copied here first"
+        "backup",
+        metavar="BACKUP",
+        help="a time stamp, or a directory, archive or file to copy into the local backups first",
     )
     command.add_argument(
-        "wanted", nargs="?", default="", metavar="KIND[/NAME]", help="else the whole namespace"
+        "wanted",
+        nargs="?",
+        default="",
+        metavar="KIND[/NAME]",
+        help="the objects to recover (default: the whole namespace)",
     )
-    command.add_argument("-n", "--namespace", default="", help="not needed for a KIND outside of namespaces")
-    command.add_argument("--dry-run", action="store_true", help="show the plan; create nothing")
+    command.add_argument(
+        "-n", "--namespace", default="", help="the namespace (not needed for a cluster-scoped KIND)"
+    )
+    command.add_argument("--dry-run", action="store_true", help="show the plan without creating anything")
     command.add_argument("--yes", action="store_true", help="create the objects")
     command.set_defaults(run=_run)
 
 
 def _run(options: argparse.Namespace) -> int:
     if not options.namespace and not options.wanted.partition("/")[2]:
-        raise ConfigError("Nothing is chosen to recover.", "Name a namespace with -n, or one KIND/NAME.")
+        raise ConfigError("Nothing was selected to recover.", "Specify a namespace with -n, or a KIND/NAME.")
 
     def request(cluster: Cluster) -> PlanRequest:
         from etcdtui.procedures.recover.plan import RecoverRequest
@@ -62,7 +77,10 @@ def _run(options: argparse.Namespace) -> int:
 
 
 def _find_stamp(cluster: Cluster, backup: str) -> str:
-    """Returns once the view has that backup, or all places are listed without it."""
+    """Return the time stamp of the backup, first copying it to the local backups if ``backup`` is a path.
+
+    Waits until the backup appears in the view, or until all locations have been listed without it.
+    """
     from etcdtui.model.backups.locations import HERE
     from etcdtui.monitoring.readiness import places_listed
     from etcdtui.procedures.backup.adopt import adopt

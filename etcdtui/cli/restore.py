@@ -1,4 +1,4 @@
-"""Shows the plan of a restore without the user interface: state, advice, steps. Nothing is run."""
+"""The restore command, which shows the cluster's state, the advice and the restore plan, but runs nothing."""
 
 from __future__ import annotations
 
@@ -25,26 +25,34 @@ STANDS, ACCEPT, REFUSED = 0, 1, 2
 
 
 def register(commands: Commands, shared: Shared) -> None:
-    """``etcdtui restore``."""
+    """Add the ``restore`` command."""
     command = commands.add_parser(
         "restore",
         parents=[shared.where, shared.json],
-        description="Shows whether a restore is needed, what to do instead, and the plan.",
-        codes="0 the plan is ready, 1 a risk must be accepted by typing, 2 no restore is possible",
+        description="Show whether a restore is needed, what the alternatives are, and the restore plan. "
+        "To run the restore itself, use :restore in the dashboard.",
+        examples=("etcdtui restore --dry-run", "etcdtui restore --dry-run --backup 2025-03-14_020000"),
+        codes={
+            0: "the plan is ready",
+            1: "the plan has a risk that you must accept by typing a phrase",
+            2: "no restore is possible",
+        },
     )
-    command.add_argument("--dry-run", action="store_true", help="show the plan; the cluster is not changed")
-    command.add_argument("--steps", action="store_true", help="show every step with its command, too")
+    command.add_argument(
+        "--dry-run", action="store_true", help="show the plan without changing the cluster (required)"
+    )
+    command.add_argument("--steps", action="store_true", help="also show every step and its command")
     command.add_argument(
         "--backup",
         metavar="STAMP|PATH",
-        help="as etcdtui backups shows it; else the newest verified. A PATH (folder, archive, file) is "
-        "copied into the local backup folder, even with --read-only",
+        help="the backup to restore (default: the newest verified one). A directory, archive or file is "
+        "copied into the local backup directory, even with --read-only",
     )
-    command.add_argument("--host", metavar="NAME", help="run it there instead of on the best host")
+    command.add_argument("--host", metavar="NAME", help="restore on this host (default: the best one)")
     command.add_argument(
         "--quorum",
         action="store_true",
-        help="without a backup: continue with the data of one member (OpenShift 4.18 and newer)",
+        help="restore quorum from one member's data instead of a backup (OpenShift 4.18 and newer)",
     )
     command.set_defaults(run=_run)
 
@@ -52,13 +60,13 @@ def register(commands: Commands, shared: Shared) -> None:
 def _run(options: argparse.Namespace) -> int:
     if not options.dry_run:
         raise ConfigError(
-            "A restore runs on the screen only: it asks for decisions.",
-            f"Run {name_command()}, and type :restore there. To see the plan: {WriteKey.RESTORE}",
+            "A restore needs your decisions, so it only runs in the dashboard.",
+            f"Start {name_command()} and type :restore there. To see the plan, run: {WriteKey.RESTORE}",
         )
     if options.quorum and options.backup:
         raise ConfigError(
             "A quorum restore needs no backup: it uses the data of a surviving member.",
-            "Either --quorum or --backup.",
+            "Use either --quorum or --backup.",
         )
     return dry_run(
         cluster_config(options),
@@ -79,7 +87,11 @@ def dry_run(
     quorum: bool = False,
     steps: bool = False,
 ) -> int:
-    """Exit codes 0: the plan is ready; 1: a risk must be accepted by typing; 2: no plan, with the reason."""
+    """Print the advice and the restore plan, and return the exit code.
+
+    0: the plan is ready. 1: a risk must be accepted by typing a phrase. 2: there is no plan, and the reason
+    is printed.
+    """
     from etcdtui.cli.session import opened
     from etcdtui.local_files import LocalFault
     from etcdtui.model.advice.restore import advise
@@ -93,7 +105,7 @@ def dry_run(
         try:
             if backup and not STAMP.fullmatch(backup) and os.path.exists(os.path.expanduser(backup)):
                 backup, folder = adopt(backup, cluster.view(), cluster.backup_locations.folder)
-                copied = f"Copied to {folder} and verified: :restore in the dashboard offers it as {backup}."
+                copied = f"Copied to {folder} and verified. In the dashboard, :restore offers it as {backup}."
                 tell(copied, sys.stderr)
         except EtcdTuiError as error:
             code = error.code if isinstance(error, NotAllowed) else Refusal.BAD_BACKUP
@@ -126,7 +138,7 @@ def _print(advice: Advice, made: Procedure, *, steps: bool) -> None:
     for line in lines:
         print(line.line if line.sort is LineKind.COMMAND else fitted(line.line))
     if not steps:
-        print("\nEvery step with its command: --steps")
+        print("\nAdd --steps to see every step and its command.")
 
 
 def _refused(advice: Advice, refusal: NotAllowed, as_json: bool) -> None:

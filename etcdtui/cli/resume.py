@@ -24,24 +24,30 @@ SEVERAL = 3
 
 
 def register(commands: Commands, shared: Shared) -> None:
-    """``etcdtui resume``."""
+    """Add the ``resume`` command."""
     command = commands.add_parser(
         "resume",
         parents=[shared.where, shared.events],
-        codes="0 done, or nothing was interrupted, 1 done, but a step was skipped, 2 not done, 3 several "
-        "were interrupted: name one",
+        description="Continue a procedure that was interrupted. If there are several, list them.",
+        examples=("etcdtui resume --yes",),
+        codes={
+            0: "done, or nothing was interrupted",
+            1: "done, but a step was skipped",
+            2: "the procedure was refused or did not finish",
+            3: "several procedures were interrupted, so an ID is needed",
+        },
     )
-    command.add_argument("id", nargs="?", metavar="ID", help="as etcdtui journal shows it")
-    command.add_argument("--yes", action="store_true", help="answer yes, as with the command that began it")
+    command.add_argument("id", nargs="?", metavar="ID", help="the run to continue, from etcdtui journal")
+    command.add_argument("--yes", action="store_true", help="confirm steps, as in the original command")
     command.add_argument(
-        "--adopt", action="store_true", help="the run ID is of this cluster, recorded under a former name"
+        "--adopt", action="store_true", help="assign run ID, recorded under a former name, to this cluster"
     )
     command.set_defaults(run=_run)
 
 
 def _run(options: argparse.Namespace) -> int:
     if options.adopt and not options.id:
-        raise ConfigError("--adopt needs the ID of a run.", f"List them: {name_command('journal')}")
+        raise ConfigError("--adopt needs the ID of a run.", f"To list the runs: {name_command('journal')}")
     return resume(
         cluster_config(options),
         options.id,
@@ -61,12 +67,15 @@ def resume(
     verbose: bool = False,
     adopt: bool = False,
 ) -> int:
-    """Exit codes 0: done, or nothing was interrupted; 1: a step was skipped; 2: not
-    done; 3: several were interrupted."""
+    """Resume an interrupted procedure and return the exit code.
+
+    0: it is done, or nothing was interrupted. 1: a step was skipped. 2: it is not done. 3: several procedures
+    were interrupted.
+    """
     with opened(config) as (_, operations):
         try:
             if run_id and adopt and operations.adopt(run_id) and not operations.may_go_on(run_id):
-                tell(f"etcdtui: {clean(run_id)} is now a run on {clean(config.name)}.", sys.stderr)
+                tell(f"etcdtui: run {clean(run_id)} now belongs to {clean(config.name)}.", sys.stderr)
                 if as_json:
                     _list((), config.name, as_json)
                 return GOOD
@@ -100,4 +109,4 @@ def _list(found: Sequence[Interruption], cluster: str, as_json: bool) -> None:
     for each in found:
         state = clean(f"{each.sentence} {each.truth}", 4000).rstrip()
         print(fitted(f"{each.id:<{wide}}  {state}", column=wide + 2))
-    tell(f"Name the one to continue: {name_command('resume ID')}")
+    tell(f"To continue one of them, run: {name_command('resume ID')}")

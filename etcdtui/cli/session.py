@@ -1,4 +1,4 @@
-"""Shared by commands that work on a cluster: open it, run a procedure, print a refusal."""
+"""Helpers for commands that work on a cluster: open it, run a procedure, print a refusal."""
 
 from __future__ import annotations
 
@@ -26,14 +26,14 @@ if TYPE_CHECKING:
     from etcdtui.procedures.service import Operations
 
 GOOD, SHORT, NONE = 0, 1, 2
-"""Exit codes: all that was asked for, less than that, nothing of it."""
+"""Exit codes for complete success, partial success and failure."""
 SETTLE = 10.0  # seconds for all sources to respond
-LONGEST = 30.0  # seconds until etcd is asked, while a way to it is still being tried
-SSH_LATE = 3.0  # additional seconds for SSH where the API was faster, for example behind a jump host
-STORES = 1.0  # additional seconds for stores, where the result does not depend on them
-DIAGNOSIS = 10.0  # seconds for the causes of unhealthy members, where the result does not depend on them
+LONGEST = 30.0  # seconds for etcd to respond while a transport is still being tried
+SSH_LATE = 3.0  # extra wait for SSH if the API was faster, as behind a jump host
+STORES = 1.0  # extra wait for stores if the result does not depend on them
+DIAGNOSIS = 10.0  # seconds to diagnose members if the result does not depend on it
 PLACES = 60.0  # seconds for all stores to be listed
-# kinds of procedures that take a backup first, unless there is a recent one
+# These kinds of procedure take a backup first, unless there is a recent one.
 _BACKED_UP = frozenset({"nospace"})
 _UNCONNECTED = frozenset({Refusal.STALE_DATA, Refusal.NO_ACCESS, Refusal.NO_HOST})
 
@@ -58,21 +58,24 @@ def opened(config: ClusterConfig) -> Iterator[tuple[Cluster, Operations]]:
 
 
 def await_sources(cluster: Cluster, timeout: float, longest: float) -> None:
-    """Wait ``timeout`` seconds for all sources, and up to ``longest`` for etcd: over SSH where that works, so
-    that the view does not depend on which of two ways was faster today."""
+    """Wait ``timeout`` seconds for all sources, and up to ``etcd_timeout`` for etcd.
+
+    Also wait for SSH where it works, so that the view does not depend on which transport happened to be
+    faster.
+    """
     from etcdtui.monitoring.readiness import has_verdict, hosts_read, settled, ssh_tried
 
     view = cluster.wait(settled, timeout)
     if not has_verdict(view):
         cluster.wait(has_verdict, longest - timeout)
         view = cluster.wait(settled, min(timeout, longest - timeout))
-    if settled(view):  # else it was waited for long enough
+    if settled(view):  # otherwise the timeout has already been used up
         cluster.wait(ssh_tried, min(SSH_LATE, timeout))
         cluster.wait(hosts_read, timeout)
 
 
 def list_members(view: ClusterView) -> tuple[Member, ...]:
-    """Raises NotAllowed if no member is known yet."""
+    """Return the members. Raises NotAllowed if none is known yet."""
     from etcdtui.model.cluster.health import advise_access
     from etcdtui.model.cluster.topology import keeper
 
@@ -81,17 +84,17 @@ def list_members(view: ClusterView) -> tuple[Member, ...]:
     other = keeper(view)
     if other is not None and other.hosted:
         raise NotAllowed(
-            f"etcd is not in this cluster: {other.why}.", other.hint, code=Refusal.MANAGED_ELSEWHERE
+            f"etcd does not run in this cluster: {other.why}.", other.hint, code=Refusal.MANAGED_ELSEWHERE
         )
     raise NotAllowed(
-        "The members are not known now.",
-        advise_access(view) or f"See why: {name_command('status')}",
+        "The member list is not available.",
+        advise_access(view) or f"To see why, run: {name_command('status')}",
         code=Refusal.STALE_DATA,
     )
 
 
 def member_called(view: ClusterView, node: str) -> Member:
-    """The member on this node, or with this ID, address or label. Raises ConfigError, NotAllowed."""
+    """Return the member on this node, or with this ID, address or label. Raises ConfigError, NotAllowed."""
     members = list_members(view)
     hosts = {host.name: host.node for host in view.hosts}
     names = {node, hosts.get(node, "")} - {""}
@@ -104,28 +107,28 @@ def member_called(view: ClusterView, node: str) -> Member:
             return m
     known = listed(sorted(m.label for m in members))
     raise ConfigError(
-        f"No member is called {clean(node)}; known are {known}.",
-        f"Name the node, as {name_command('status')} shows it.",
+        f"There is no member called {clean(node)}. Known members: {known}.",
+        f"Use a node name from: {name_command('status')}",
     )
 
 
 def run_to_end(
     procedure: Procedure, operations: Operations, *, yes: bool, as_json: bool, verbose: bool
 ) -> int:
-    """Run a procedure to its end. Exit codes 0: done; 1: done, but less than planned; 2: not done."""
+    """Run a procedure. Return 0 if it is done, 1 if it did less than planned, and 2 if it is not done."""
     from etcdtui.cli.runs.headless import Console, run
     from etcdtui.procedures.states import Ending
 
     console = Console(procedure, yes=yes, as_json=as_json, verbose=verbose)
     finished = run(console, operations.run)
     if finished.ending is Ending.DONE:
-        # Declined removals of old backups are no failure.
+        # Declining to prune old backups is not a failure.
         fine = {"thin"}.intersection(console.declined)
         if procedure.kind in _BACKED_UP:
             fine |= set(console.needless)
         return SHORT if set(console.skipped) - fine or finished.left != procedure.left else GOOD
     if operations.may_go_on(procedure.id):
-        tell(f"etcdtui: continue it: {name_command('resume', procedure.id)}", sys.stderr)
+        tell(f"etcdtui: To continue it, run: {name_command('resume', procedure.id)}", sys.stderr)
     return NONE
 
 
@@ -144,9 +147,11 @@ def print_refusal(refusal: NotAllowed, as_json: bool) -> None:
 
 
 def check_names(kind: str, asked: Iterable[str], names: Sequence[str]) -> None:
-    """Raises ConfigError if one of the names ``asked`` for is not in ``names``; ``kind`` says of what."""
+    """Raise ConfigError if a requested name is unknown. ``kind`` says what is named, such as "store"."""
     for name in asked:
         if name not in names:
-            verb = "is" if len(names) == 1 else "are"
-            there = f"known {verb} {listed(list(map(clean, names)))}" if names else "none is configured"
-            raise ConfigError(f"There is no {kind} {clean(name)}: {there}.", f"Name another {kind}, or none.")
+            label = kind if len(names) == 1 else f"{kind}s"
+            choices = f"Known {label}: {listed(list(map(clean, names)))}" if names else "None is configured"
+            raise ConfigError(
+                f"There is no {kind} {clean(name)}. {choices}.", f"Choose another {kind}, or omit the option."
+            )

@@ -1,4 +1,4 @@
-"""``etcdtui space``: what fills the running cluster, or a backup."""
+"""The space command, which shows what takes up space in the running cluster or in a backup."""
 
 from __future__ import annotations
 
@@ -22,21 +22,27 @@ from etcdtui.stores.search import open_backup
 from etcdtui.terminal_output import Ticker, draw_bar, fitted, is_terminal
 from etcdtui.text import clean
 
-ROWS = 10  # of each table
+ROWS = 10
 EVERY = 0.1  # seconds between progress updates
 
 
 def register(commands: Commands, shared: Shared) -> None:
-    """``etcdtui space``."""
+    """Add the ``space`` command."""
     command = commands.add_parser(
         "space",
         parents=[shared.where, shared.json],
-        description="Without BACKUP: the running cluster, by a snapshot that is read here and not kept.",
-        codes="0 measured, 2 not measured",
+        description="Show which kinds, namespaces and keys take up space in the etcd database. Without "
+        "BACKUP, read a snapshot of the running cluster, which is not kept.",
+        examples=("etcdtui space", "etcdtui space --since 2025-03-14_020000"),
+        codes={0: "the report was shown", 2: "the database could not be measured"},
     )
-    command.add_argument("backup", nargs="?", metavar="BACKUP", help="a file, archive, folder or stamp")
     command.add_argument(
-        "--since", metavar="BACKUP", help="what grew since this one; for the cluster by default the last here"
+        "backup", nargs="?", metavar="BACKUP", help="a file, archive, directory or time stamp"
+    )
+    command.add_argument(
+        "--since",
+        metavar="BACKUP",
+        help="show the growth since this backup (default for the cluster: the last local backup)",
     )
     command.set_defaults(run=_run)
 
@@ -64,7 +70,7 @@ def _run(options: argparse.Namespace) -> int:
 
 
 def _make_report(options: argparse.Namespace, look: ReadProgress) -> SpaceReport:
-    # First, so that a mistyped name costs the cluster nothing.
+    # Measure the baseline first, so that a mistyped name fails before the cluster is put under load.
     before = _measure_backup(options.since, options, look) if options.since is not None else None
     if options.backup is not None:
         report = SpaceReport(*_measure_backup(options.backup, options, look))
@@ -78,7 +84,7 @@ def _make_report(options: argparse.Namespace, look: ReadProgress) -> SpaceReport
 
 
 def _measure_backup(what: str, options: argparse.Namespace, look: ReadProgress) -> tuple[str, Space]:
-    """The snapshot's name and contents."""
+    """Return the display path of the backup's snapshot and its space usage."""
     with open_backup(what, lambda: backup_folders(options)) as (backup, snapshot):
         return str(backup.shown / snapshot.name), measure_file(snapshot, look)
 

@@ -1,4 +1,4 @@
-"""``etcdtui status``: the verdict without the screen."""
+"""The status command, which prints the cluster's health without opening the dashboard."""
 
 from __future__ import annotations
 
@@ -17,20 +17,22 @@ PATIENCE = 6.0  # seconds to wait for sources
 
 
 def register(commands: Commands, shared: Shared) -> None:
-    """``etcdtui status``."""
+    """Add the ``status`` command."""
     command = commands.add_parser(
         "status",
         parents=[shared.where],
-        codes="0 healthy, 1 degraded, 2 no quorum, 3 cannot tell",
+        description="Show the health of the cluster, the state of each member, and the current findings.",
+        examples=("etcdtui status", "etcdtui status --ssh core@masternode1 --json"),
+        codes={0: "healthy", 1: "degraded", 2: "no quorum", 3: "unknown"},
     )
-    command.add_argument("--json", action="store_true", help="the documented JSON shape")
+    command.add_argument("--json", action="store_true", help="print JSON (see etcdtui help json)")
     command.add_argument(
         "--timeout",
         type=_seconds,
         metavar="SECONDS",
-        help=f"how long it waits for answers; by default {PATIENCE:g}, and up to {LONGEST:g} for etcd",
+        help=f"how long to wait for responses (default: {PATIENCE:g}, and up to {LONGEST:g} for etcd)",
     )
-    command.set_defaults(run=_run, could_not=UNKNOWN)
+    command.set_defaults(run=_run, error_exit_code=UNKNOWN)
 
 
 def _seconds(word: str) -> float:
@@ -44,7 +46,7 @@ def _seconds(word: str) -> float:
 
 
 def _remembered(cluster: str) -> bool:
-    """Whether hosts of an earlier run are known."""
+    """Return whether an earlier run saved the cluster's hosts."""
     from etcdtui.config.user import state_directory
     from etcdtui.monitoring.saved_inventory import path_of, recall
 
@@ -63,9 +65,9 @@ def _run(options: argparse.Namespace) -> int:
     timeout, longest = options.timeout or PATIENCE, options.timeout or LONGEST
     if not (config.hosts or config.kubeconfig is not None or _remembered(config.inventory_name)):
         name = clean(config.name)
-        hint = f"Name one of them under [clusters.{name}] in clusters.toml."
+        hint = f"Add one of them under [clusters.{name}] in clusters.toml."
         print(f"{name} has neither hosts nor a kubeconfig. {hint}", file=sys.stderr)
-        timeout = longest = 0.0  # nothing can answer, but monitoring still gets its verdict
+        timeout = longest = 0.0  # nothing can respond, but a verdict is still needed
     cluster = cluster_of(config)
     cluster.start()
     try:
@@ -74,11 +76,10 @@ def _run(options: argparse.Namespace) -> int:
         cluster.wait(is_measured, min(MEASURE, timeout))
         view = cluster.wait(lambda later: is_confirmed(later) and not judge(later).doubtful, DOUBT)
         if is_slow_cluster(view) and judge(view).level is Level.HEALTHY and not options.timeout:
-            cluster.profile()  # otherwise the probes take it
+            cluster.profile()  # in all other cases the probes take the profile
         later = diagnose_members(cluster, options.timeout or DIAGNOSIS)
-        view = replace(
-            view, probes=later.probes, profile=later.profile
-        )  # the verdict stays the confirmed one
+        # Take only the diagnoses from the newer view, so that the verdict stays the confirmed one.
+        view = replace(view, probes=later.probes, profile=later.profile)
     finally:
         cluster.close()
     health = judge(view)

@@ -1,4 +1,4 @@
-"""``etcdtui status``: a view as JSON and as lines. Pure."""
+"""Formats a cluster view as text or JSON for the status command. Pure."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ SIGNS = {Severity.CRITICAL: "✗", Severity.WARNING: "▲", Severity.ADVICE: "·
 
 
 def as_json(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, ...]) -> dict[str, Any]:
-    """As documented in the manual (page json). Sizes in bytes, ages in seconds, latencies in milliseconds."""
+    """Return the status in the format that the manual's json page documents.
+
+    Sizes are in bytes, ages in seconds and latencies in milliseconds.
+    """
     leader = health.leader
     api = view.api.value
     return {
@@ -75,7 +78,7 @@ def as_json(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, .
 
 
 def as_lines(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, ...]) -> Iterator[str]:
-    """Readable text: verdict, members, findings. Foreign text is cleaned."""
+    """Yield the verdict, the members and the findings as lines, with untrusted text sanitized."""
     quorum = health.quorum
     count = f"{quorum.healthy}/{quorum.voters}"
     if health.source == "operator":
@@ -86,7 +89,7 @@ def as_lines(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, 
     yield f"  {text.clean(health.sentence)}"
     in_pods = [text.clean(host.name, 60) for host in view.hosts if _seen_in_pod(host)]
     if in_pods:
-        yield f"  Reached through the API alone: {text.listed(in_pods)}."
+        yield f"  Reachable only through the API: {text.listed(in_pods)}."
     names = [text.clean(row.member.label, 60) for row in health.members]
     wide = max(24, *map(len, names)) if names else 24
     state = max([10, *(len(row.state.value) for row in health.members)])
@@ -143,7 +146,7 @@ def _member(view: ClusterView, row: MemberHealth) -> dict[str, Any]:
 
 
 def _host(host: HostView, now: float) -> dict[str, Any]:
-    # "local" is an address of the configuration: this very machine, which needs no way.
+    # In the configuration, the address "local" means this machine, which needs no transport.
     reach = "local" if host.address == "local" else host.reach.value
     known = {"name": host.name, "address": host.address, "reach": reach if host.link.at else None}
     return {**known, **_source(host.link, now)}

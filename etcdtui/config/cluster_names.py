@@ -1,4 +1,4 @@
-"""The name of a cluster that clusters.toml does not name. Its records go by that name. Pure."""
+"""Derives a name for a cluster that is not in clusters.toml. Its records are stored under that name. Pure."""
 
 from __future__ import annotations
 
@@ -10,14 +10,16 @@ from urllib.parse import urlsplit
 from etcdtui.model.backups.file_names import safe
 
 API_PORT = 6443
-SHARED_NAME = "cluster"  # what earlier versions called every cluster whose API server they did not find
-UNIDENTIFIED = "?"  # in place of a name: the login does not show which cluster it reaches
+SHARED_NAME = "cluster"  # earlier versions used this name whenever they found no API server
+UNIDENTIFIED = "?"  # used as the name if the login does not identify the cluster
 
 
 @dataclass(frozen=True, slots=True)
 class ApiServer:
-    """A cluster entry of a kubeconfig. ``authority``: digest of its CA, empty if none is checked.
-    ``entry``: the file and the name under which it is defined."""
+    """A cluster entry of a kubeconfig.
+
+    ``ca_digest`` is empty if no CA is checked. ``entry`` is the file and the name under which it is defined.
+    """
 
     url: str = ""
     authority: str = ""
@@ -30,12 +32,12 @@ class ApiServer:
 
     @property
     def endpoint(self) -> tuple[str, int, str]:
-        """Host, port and path, the same for every way to write the URL."""
+        """The host, port and path, normalised so that equivalent URLs compare equal."""
         parts = urlsplit(self.url)
         default_port = 80 if parts.scheme == "http" else 443
         try:
             port = parts.port or default_port
-        except ValueError:  # the login reports it
+        except ValueError:  # reported later, at login
             port = 0
         host = self.host
         if host.startswith("api-int."):
@@ -44,12 +46,12 @@ class ApiServer:
 
     @property
     def identifies_cluster(self) -> bool:
-        """A tunnel without a CA may lead to another cluster each time."""
+        """Whether the entry always leads to the same cluster, which a tunnel without a CA may not."""
         return bool(self.host) and (bool(self.authority) or not _is_loopback(self.host))
 
 
 def name_cluster(server: ApiServer) -> str:
-    """``X`` for OpenShift's ``api.X:6443``; for any other server, its host and a digest of the rest."""
+    """Return ``X`` for OpenShift's ``api.X:6443``. For any other server, return its host plus a digest."""
     host, port, path = server.endpoint
     domain = host.removeprefix("api.")
     if domain != host and (port, path) == (API_PORT, ""):
@@ -63,7 +65,7 @@ def name_cluster(server: ApiServer) -> str:
 
 
 def qualify_name(name: str, *distinctions: str) -> str:
-    """``name``, fit for a file, with a suffix that differs when the distinctions do."""
+    """Return ``name``, made safe for use as a file name, with a digest of ``distinctions`` as a suffix."""
     text = "\0".join(distinctions).encode(errors="backslashreplace")
     return f"{safe(name)}-{hashlib.sha256(text).hexdigest()[:8]}"
 

@@ -1,4 +1,4 @@
-"""Parses clusters.toml. A wrong key is an error with file, key and the closest match."""
+"""Parses clusters.toml. An unknown key raises an error that names the file, the key and the closest match."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _DERIVED_FIELDS = frozenset(
 
 @dataclass(frozen=True, slots=True)
 class Host:
-    """A configured control plane host. ``address``: target of SSH connections."""
+    """A configured control plane host. ``address`` is the target of SSH connections."""
 
     name: str
     address: str
@@ -56,18 +56,20 @@ class SshOptions:
 
 @dataclass(frozen=True, slots=True)
 class ClusterConfig:
-    """Configuration of one cluster. ``discover`` adds hosts found through the API and the member list.
+    """The configuration of one cluster.
 
-    ``reach`` fixes the access path to the hosts: "ssh" or "api"; empty: SSH if it works, else the API.
+    ``discover`` adds the hosts that are found through the API and the member list. ``reach`` forces the
+    transport to the hosts, "ssh" or "api". If it is empty, SSH is used where it works and the API otherwise.
     ``backups.directory`` has a default.
 
-    ``former_names``: names under which records of this cluster may lie among those of others.
-    ``api_cluster``: the cluster that the API login reaches, if known; hosts that were saved with another one
-    are not recalled.
+    ``former_names`` are names under which this cluster's records may be mixed with those of other clusters.
+    ``api_cluster`` is the cluster that the API login reaches, if known. Hosts that were saved for a different
+    one are not loaded.
 
-    Only of a cluster that flags open: ``released_name`` is what earlier versions called it by these flags,
-    and ``flags_name`` what they call it apart from its entry in clusters.toml, if it has one.
-    ``other_directories``: where its other routes keep their local backups.
+    The remaining fields are only set for a cluster that is selected by flags. ``released_name`` is the name
+    that earlier versions derived from these flags. If the cluster also has an entry in clusters.toml,
+    ``flags_name`` is the name that the flags alone would give it. ``other_directories`` hold the local
+    backups that were taken when the cluster was selected in another way.
     """
 
     name: str
@@ -95,12 +97,16 @@ class ClusterConfig:
 
     @property
     def inventory_name(self) -> str:
-        """The name of its saved hosts. Those of an entry in clusters.toml need that entry's SSH options."""
+        """The name under which the hosts are saved.
+
+        It differs for flags and for an entry in clusters.toml, because the entry's hosts need its SSH
+        options.
+        """
         return self.flags_name or self.name
 
     @property
     def former_directories(self) -> tuple[Path, ...]:
-        """Local directories that may hold backups of this cluster among those of others. Never pruned."""
+        """Local directories where this cluster's backups may be mixed with others. They are never pruned."""
         directories = [*map(backups_directory, (self.name, *self.former_names)), *self.other_directories]
         if self.api_cluster not in ("", UNIDENTIFIED):
             directories.append(_name_separate_directory(self.api_cluster))
@@ -119,7 +125,7 @@ class Config:
     path: Path | None = None
 
     def cluster(self, name: str | None) -> ClusterConfig:
-        """The cluster ``name``, by default the first. Raises ConfigError."""
+        """Return the cluster called ``name``, or the first one for None. Raises ConfigError."""
         if name is None:
             return self.clusters[0]
         for cluster in self.clusters:
@@ -130,9 +136,9 @@ class Config:
 
 
 def from_kubeconfig(kubeconfig: str | None, context: str | None, **changes: Any) -> Config:
-    """Configuration from a kubeconfig: finds the control plane nodes through the API, and logs in as core.
+    """Return a configuration that finds the control plane nodes through the API and logs in as core.
 
-    The cluster is named after its API server, because the context of every OpenShift is called admin.
+    The cluster is named after its API server, because the context of every OpenShift cluster is called admin.
     """
     chosen, server = find_server(kubeconfig, context)
     released_name = find_released_name(kubeconfig, context)
@@ -140,9 +146,11 @@ def from_kubeconfig(kubeconfig: str | None, context: str | None, **changes: Any)
     if server.host:
         name = name_cluster(server)
         if released_name != name and released_name in (context, SHARED_NAME):
-            # Its --keep never reached the directory of that name, which other routes fill.
+            # With these flags, --keep never applied to the directory of that name, which holds backups that
+            # were taken with other flags. Use a separate directory so that it still does not.
             backups = BackupsConfig(_name_separate_directory(name))
-        context = chosen  # else `oc config use-context` would switch clusters under this name
+        # Pin the context, or `oc config use-context` would switch clusters under this name.
+        context = chosen
     else:
         name = qualify_name(chosen or SHARED_NAME, chosen, *map(os.path.realpath, list_files(kubeconfig)))
     cluster = ClusterConfig(
@@ -166,7 +174,7 @@ def load(path: Path) -> Config:
         raw = tomllib.loads(text)
     except FileNotFoundError as exc:
         raise ConfigError(
-            f"There is no configuration file {path}.", "Name one with --config, or a host with --ssh."
+            f"There is no configuration file {path}.", "Specify one with --config, or a host with --ssh."
         ) from exc
     except OSError as exc:
         raise ConfigError(f"The configuration file {path} cannot be read: {reason(exc)}.") from exc
@@ -174,25 +182,26 @@ def load(path: Path) -> Config:
         line = bytes(exc.object[: exc.start]).count(b"\n") + 1
         raise ConfigError(
             f"The configuration file {path} cannot be read: line {line} is not UTF-8.",
-            "Save it in that encoding.",
+            "Save the file as UTF-8.",
         ) from exc
     except tomllib.TOMLDecodeError as exc:
         raise ConfigError(f"{path} is not valid TOML: {exc}.", strange_sign(text)) from exc
-    except ValueError as exc:  # the only other cause: Python parses no integer of more than 4300 digits
+    # The only other cause: Python does not parse integers of more than 4300 digits.
+    except ValueError as exc:
         raise ConfigError(
-            f"{path} holds a number of thousands of digits.", "Take it out; no key needs such a one."
+            f"{path} contains a number with thousands of digits.", "Remove it. No key needs such a value."
         ) from exc
     no_nul(raw, path)
     Table(raw, path, "the file").allow({"clusters"})
     tables = raw.get("clusters")
     if not isinstance(tables, dict) or not tables:
-        raise ConfigError(f"{path} names no cluster.", "It needs at least one [clusters.NAME] table.")
+        raise ConfigError(f"{path} defines no cluster.", "It needs at least one [clusters.NAME] table.")
     configured = [_cluster(name, values, path) for name, values in tables.items()]
     return Config(tuple(_separate_backups(cluster, configured) for cluster in configured), path)
 
 
 def _separate_backups(cluster: ClusterConfig, configured: list[ClusterConfig]) -> ClusterConfig:
-    """Names such as "prod/eu" and "prod eu" have the same default directory."""
+    """Give the cluster its own backup directory if it shares the default, as "prod/eu" and "prod eu" do."""
     default = backups_directory(cluster.name)
     shared = sum(other.backups.directory == default for other in configured) > 1
     if not shared or cluster.backups.directory != default or default.name == cluster.name:
@@ -202,7 +211,7 @@ def _separate_backups(cluster: ClusterConfig, configured: list[ClusterConfig]) -
 
 
 def from_ssh(target: str, **changes: Any) -> Config:
-    """Configuration from ``core@masternode1`` or ``core@masternode1:2222``. Raises ConfigError."""
+    """Return a configuration for ``core@masternode1`` or ``core@masternode1:2222``. Raises ConfigError."""
     host = _login(target, f"--ssh {target!r}", Layout())
     cluster = ClusterConfig(host.name, (host,), discover=True)
     if host.port not in (None, SSH_PORT):  # forwarded ports of one host lead to different clusters
@@ -211,20 +220,20 @@ def from_ssh(target: str, **changes: Any) -> Config:
 
 
 def _login(target: str, what: str, layout: Layout) -> Host:
-    """A host written as an argument of ssh; ``what`` names the place in errors."""
+    """Parse a host that is written like an ssh argument. ``origin`` says in errors where it was written."""
     user, _, rest = target.removeprefix("ssh://").rpartition("@")
     address, port = rest, None
     if rest.startswith("["):
         address, closed, after = rest[1:].partition("]")
         text = after.removeprefix(":")
         if not closed:
-            raise ConfigError(f"{what} opens a bracket and does not close it.", "As in core@[fd00::1].")
+            raise ConfigError(f"{what} is missing a closing bracket.", "Write it as core@[fd00::1].")
     else:
         address, _, text = rest.partition(":") if rest.count(":") == 1 else (rest, "", "")
     if text:
         port = port_of(text, what)
     if not address or address.startswith("-") or len(address.split()) != 1:
-        raise ConfigError(f"{what} names no host.", "Write it as core@masternode1.")
+        raise ConfigError(f"{what} has no valid host name.", "Write it as core@masternode1.")
     return Host(address, address, port, user or None, layout)
 
 
@@ -243,7 +252,7 @@ def _cluster(name: str, values: Any, path: Path) -> ClusterConfig:
         raise ConfigError(f"hosts in {table.place} must be [[{header}.hosts]] tables or names.")
     return ClusterConfig(
         name=name,
-        hosts=tuple(_host(each, layout, path, f"[[{header}.hosts]]") for each in hosts),
+        hosts=tuple(_host(entry, layout, path, f"[[{header}.hosts]]") for entry in hosts),
         discover=not hosts,
         ssh=SshOptions(
             user=ssh.text("user"),
@@ -264,14 +273,14 @@ def _cluster(name: str, values: Any, path: Path) -> ClusterConfig:
 
 
 def _host(value: Any, layout: Layout, path: Path, where: str) -> Host:
-    """A host written as an argument of ssh, or as a table."""
+    """Parse a host that is written like an ssh argument, or as a table."""
     if isinstance(value, str):
         return _login(value, f"{value!r} in {where} of {path}", layout)
     table = Table(value, path, where)
     table.allow({each.name for each in fields(Host)})
     name = table.text("name") or table.text("address")
     if not name:
-        raise ConfigError(f"A host in {table.place} has neither name nor address.")
+        raise ConfigError(f"A host in {table.place} has neither a name nor an address.")
     table = table.named(name)
     return Host(
         name=name,

@@ -1,4 +1,4 @@
-"""The contexts of a kubeconfig, without logging in."""
+"""Reads the contexts of a kubeconfig without logging in."""
 
 from __future__ import annotations
 
@@ -20,20 +20,23 @@ from etcdtui.text import reason
 
 @dataclass(frozen=True, slots=True)
 class KubeContexts:
-    """``servers``: each context's API server, without a URL if it has none."""
+    """The API server of each context, with an empty URL if it has none, and the current context."""
 
     servers: dict[str, ApiServer]
     current: str
 
 
 def list_files(kubeconfig: str | None) -> list[str]:
-    """This file, or else those that oc reads; they need not exist."""
+    """Return the given kubeconfig, or else the files that oc reads. The files need not exist."""
     listed = kubeconfig or os.environ.get("KUBECONFIG") or "~/.kube/config"
     return [os.path.expanduser(path) for path in listed.split(os.pathsep) if path]
 
 
 def read_contexts(kubeconfig: str | None) -> KubeContexts:
-    """Of this file, or else of those that oc reads; the first of a name counts. Raises ConfigError."""
+    """Read the contexts of the given kubeconfig, or else of the files that oc reads.
+
+    If a name is defined twice, the first definition wins. Raises ConfigError.
+    """
     import yaml  # slow, and not needed without a kubeconfig
 
     contexts: dict[str, str] = {}
@@ -50,13 +53,18 @@ def read_contexts(kubeconfig: str | None) -> KubeContexts:
         except OSError as exc:
             raise ConfigError(f"The kubeconfig {path} cannot be read: {reason(exc)}.") from exc
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError, yaml.YAMLError) as exc:
-            # Their messages may quote a token.
-            raise ConfigError(f"{path} is no valid kubeconfig.", "oc config view says why.") from exc
+            # The messages of these exceptions may quote a token.
+            raise ConfigError(
+                f"{path} is not a valid kubeconfig.", "To see why, run: oc config view"
+            ) from exc
     return KubeContexts({name: servers.get(entry, ApiServer()) for name, entry in contexts.items()}, current)
 
 
 def find_server(kubeconfig: str | None, context: str | None) -> tuple[str, ApiServer]:
-    """The context, by default the current one, and its server; empty where unknown. The login says why."""
+    """Return the context, by default the current one, and its server.
+
+    Unknown values are empty. The cause is reported later, at login.
+    """
     try:
         contexts = read_contexts(kubeconfig)
     except ConfigError:
@@ -66,8 +74,10 @@ def find_server(kubeconfig: str | None, context: str | None) -> tuple[str, ApiSe
 
 
 def list_former_names(server: ApiServer, context: str) -> tuple[str, ...]:
-    """What earlier versions may have called this cluster, and other clusters as well: its server's host, or
-    else the context by which it was opened."""
+    """Return the names that earlier versions may have used for this cluster, and for other clusters too.
+
+    They used the server's host, or else the context through which the cluster was opened.
+    """
     contexts = [context]
     if server.host:
         with suppress(ConfigError):
@@ -78,7 +88,7 @@ def list_former_names(server: ApiServer, context: str) -> tuple[str, ...]:
 
 
 def find_released_name(kubeconfig: str | None, context: str | None) -> str:
-    """What earlier versions, which read only the first file, called the cluster of these flags."""
+    """Return the name that earlier versions, which read only the first file, derived from these flags."""
     files = list_files(kubeconfig)
     server = find_server(files[0], context)[1] if files else ApiServer()
     return (urlsplit(server.url).hostname or "").removeprefix("api.") or context or SHARED_NAME
@@ -86,7 +96,7 @@ def find_released_name(kubeconfig: str | None, context: str | None) -> str:
 
 @lru_cache(maxsize=16)
 def _parse_yaml(text: str) -> Any:
-    """Cached, because many clusters of clusters.toml may name one file."""
+    """Parse YAML, with a cache because many clusters in clusters.toml may refer to the same file."""
     import yaml
 
     return yaml.safe_load(text)
@@ -103,7 +113,7 @@ def _parse_server(entry: Any, file: Path) -> ApiServer:
 
 
 def _digest_authority(cluster: Any, directory: Path) -> str:
-    """The same for a CA that is embedded and for one in a file; empty if none is checked."""
+    """Return the digest of the CA, whether it is embedded or in a file, or "" if no CA is checked."""
     if cluster.get("insecure-skip-tls-verify"):
         return ""
     try:
@@ -113,6 +123,6 @@ def _digest_authority(cluster: Any, directory: Path) -> str:
             pem = read_bytes(directory / str(cluster["certificate-authority"]), LARGEST_KUBECONFIG)
         else:
             return ""
-    except (OSError, ValueError):  # the login reports it
+    except (OSError, ValueError):  # reported later, at login
         return ""
     return hashlib.sha256(b"".join(pem.split())).hexdigest()

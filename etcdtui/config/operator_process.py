@@ -1,4 +1,4 @@
-"""The operator and the process behind a run or a debug pod, and whether that process still runs."""
+"""Identifies the user and process behind a run or a debug pod, and checks whether that process still runs."""
 
 from __future__ import annotations
 
@@ -12,8 +12,11 @@ from etcdtui.config.user import user_name
 
 @dataclass(frozen=True, slots=True)
 class Who:
-    """An operator and one process. ``started`` distinguishes it from a later process with its PID; empty
-    where start times are unknown."""
+    """A user and their etcdtui process.
+
+    ``started`` distinguishes the process from a later one with the same PID. It is empty on systems where
+    start times are unknown.
+    """
 
     user: str
     host: str
@@ -32,12 +35,14 @@ class Who:
 
 
 def myself() -> Who:
-    """This process."""
     return Who(user_name(), socket.gethostname(), os.getpid(), process_start(os.getpid()))
 
 
 def process_start(pid: int) -> str:
-    """Start time of a process, comparable only on this machine; empty if it is gone or unknown."""
+    """Return a process's start time, or "" if it is gone or unknown.
+
+    Start times can only be compared on the same machine.
+    """
     try:
         fields = Path(f"/proc/{pid}/stat").read_text(encoding="ascii", errors="replace").rpartition(")")[2]
         boot = Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
@@ -48,7 +53,7 @@ def process_start(pid: int) -> str:
 
 
 def _exists(pid: int) -> bool:
-    if pid <= 0:  # kill(2) would take it for a group of processes
+    if pid <= 0:  # kill(2) would treat it as a process group
         return False
     try:
         os.kill(pid, 0)

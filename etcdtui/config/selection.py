@@ -1,6 +1,7 @@
-"""The configuration with which a cluster is opened: its name and read_only are the same by every route.
+"""Selects the configuration that a cluster is opened with.
 
-Each function takes all clusters of clusters.toml as ``configured``.
+A cluster has the same name and read_only setting no matter how it is selected. Each function takes all
+clusters of clusters.toml as ``configured``.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ INSTALLER_CONTEXT = "admin"  # in the kubeconfig of every OpenShift
 
 
 def select_configured(config: ClusterConfig, configured: Sequence[ClusterConfig]) -> ClusterConfig:
-    """A cluster of clusters.toml, with the context that is current now if it names none."""
+    """Return a cluster of clusters.toml, pinned to the current context if it does not name one."""
     if config.kubeconfig is None:
         return _add_former_names(config, configured)
     context, server = find_server(config.kubeconfig, config.context)
@@ -35,7 +36,7 @@ def select_configured(config: ClusterConfig, configured: Sequence[ClusterConfig]
 def select_context(
     kubeconfig: str | None, context: str | None, configured: Sequence[ClusterConfig]
 ) -> ClusterConfig:
-    """The cluster of these flags, under the name of the cluster of clusters.toml that has its server."""
+    """Return the cluster that these flags select, named after the configured one with the same server."""
     config, known = _match_context(kubeconfig, context, configured)
     return _name_after(known, config, configured) if known else _keep_apart(config, configured)
 
@@ -43,7 +44,10 @@ def select_context(
 def select_listed_context(
     kubeconfig: str | None, context: str, configured: Sequence[ClusterConfig]
 ) -> ClusterConfig:
-    """For `:ctx`: the whole cluster of clusters.toml that has this context's server, with this login."""
+    """Return the cluster for a context that was chosen with `:ctx`.
+
+    If an entry in clusters.toml has the same server, all of its settings apply, with this context's login.
+    """
     config, known = _match_context(kubeconfig, context, configured)
     if known is None:
         return _keep_apart(config, configured)
@@ -60,7 +64,9 @@ def select_listed_context(
 def _match_context(
     kubeconfig: str | None, context: str | None, configured: Sequence[ClusterConfig]
 ) -> tuple[ClusterConfig, ClusterConfig | None]:
-    """The context's own configuration, and the cluster of clusters.toml that is known to be the same."""
+    """Return the context's own configuration, and the clusters.toml entry that is known to be the same
+    cluster.
+    """
     config = clusters.from_kubeconfig(kubeconfig, context).cluster(None)
     _, server = find_server(kubeconfig, config.context)
     same_endpoint = _find_by_endpoint(server, configured)
@@ -73,8 +79,10 @@ def _match_context(
 def select_host(
     target: str, kubeconfig: str | None, context: str | None, configured: Sequence[ClusterConfig]
 ) -> ClusterConfig:
-    """One host, with the records of the cluster of clusters.toml that lists it. ``kubeconfig`` None: without
-    an API. Raises ConfigError."""
+    """Return the configuration for --ssh, sharing the records of the clusters.toml entry that lists the host.
+
+    If ``kubeconfig`` is None, no API is used. Raises ConfigError.
+    """
     config = clusters.from_ssh(target, kubeconfig=kubeconfig, context=context).cluster(None)
     owners = [one for one in configured if _lists_host(one, config.hosts[0])]
     related = list(owners)
@@ -84,7 +92,8 @@ def select_host(
         related += _find_by_endpoint(server, configured)
         names += list_former_names(server, context)
         if server.host:
-            # The flags may name two clusters, so the server's own records count only by their contents.
+            # The flags may point to two different clusters. So the server's name is only a former name, whose
+            # records are judged by their contents.
             config = replace(config, context=context, api_cluster=name_cluster(server))
             names += (config.api_cluster,)
     config = replace(config, read_only=any(one.read_only for one in related), former_names=names)
@@ -96,10 +105,10 @@ def select_host(
 def _name_after(
     entry: ClusterConfig, config: ClusterConfig, configured: Sequence[ClusterConfig]
 ) -> ClusterConfig:
-    """``config`` with the name and colour of its entry, and nothing else of it.
+    """Return ``config`` with the name and colour of its clusters.toml entry, but none of its other settings.
 
-    Flags are the way past the entry's hosts and SSH options. And a timer that runs with flags must neither
-    prune the entry's backups nor displace them with its own.
+    Flags are how a user bypasses the entry's hosts and SSH options. Also, a timer that runs with flags must
+    neither prune the entry's backups nor displace them with its own.
     """
     config = _keep_apart(config, [one for one in configured if one.name != entry.name])
     named = replace(
@@ -114,7 +123,9 @@ def _name_after(
 
 
 def _keep_apart(config: ClusterConfig, configured: Sequence[ClusterConfig]) -> ClusterConfig:
-    """Under another name if a cluster of clusters.toml has its own: nothing shows that they are the same."""
+    """Rename the cluster if clusters.toml has one of the same name, because nothing shows that they are the
+    same.
+    """
     namesakes = [one for one in configured if safe(one.name).lower() == safe(config.name).lower()]
     if namesakes:
         config = replace(
@@ -129,7 +140,10 @@ def _keep_apart(config: ClusterConfig, configured: Sequence[ClusterConfig]) -> C
 def _add_former_names(
     config: ClusterConfig, configured: Sequence[ClusterConfig], *names: str
 ) -> ClusterConfig:
-    """The records of another cluster of clusters.toml are its own, unless these flags once had its name."""
+    """Add former names, except those of other clusters in clusters.toml, whose records belong to them.
+
+    Such a name is still added if earlier versions derived it from these flags.
+    """
     taken = {"", config.name, *(one.name for one in configured if one.name != config.released_name)}
     candidates = dict.fromkeys((*config.former_names, *names, config.released_name, SHARED_NAME))
     return replace(config, former_names=tuple(name for name in candidates if name not in taken))
@@ -152,7 +166,7 @@ def _is_same_cluster(config: ClusterConfig, server: ApiServer) -> bool:
 
 
 def _is_pinned(config: ClusterConfig) -> bool:
-    """Whether its server stays the same when `oc` changes the current context, or KUBECONFIG changes."""
+    """Return whether the server stays the same when `oc` switches the context or KUBECONFIG changes."""
     if not config.kubeconfig and config.context in (None, INSTALLER_CONTEXT):
         return False
     if config.context:
@@ -161,14 +175,15 @@ def _is_pinned(config: ClusterConfig) -> bool:
 
 
 def _lists_host(config: ClusterConfig, host: Host) -> bool:
-    if config.ssh.config not in (None, "none"):  # there the same address may lead to another machine
+    # With another ssh_config, the same address may lead to a different machine.
+    if config.ssh.config not in (None, "none"):
         return False
     wanted = (host.address, host.port or SSH_PORT)
     return any((one.address, one.port or config.ssh.port or SSH_PORT) == wanted for one in config.hosts)
 
 
 def _contradicts(owner: ClusterConfig, config: ClusterConfig) -> bool:
-    """Whether ``config`` has an API that is not known to be that of ``owner``."""
+    """Return whether ``config`` has an API that is not known to be that of ``owner``."""
     if config.kubeconfig is None:
         return False
     return owner.kubeconfig is None or name_cluster(_find_own_server(owner)) != config.api_cluster

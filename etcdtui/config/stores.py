@@ -1,7 +1,7 @@
-"""Parses the settings for backups in clusters.toml: stores, retention, encryption.
+"""Parses the backup settings in clusters.toml: stores, retention and encryption.
 
-The keys of one kind of store are the fields of its settings, which are declared beside the store. The manual
-page "stores" explains all keys. Secrets do not belong in the file.
+The keys of each kind of store are the fields of its settings class, which is declared next to the store. The
+manual page "stores" explains all keys. Secrets do not belong in the file.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ from etcdtui.stores.factory import KINDS, MAX_AGE, BackupsConfig, Encryption, St
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*")
 _COMMON = {"kind", "name", "keep", "age_recipients", "age_recipients_file", "age_identity"}
 _SECRETS = {
-    "password": "Name the environment variable that holds it with password_env, or use the keyring or netrc.",
-    "access_key": "Use AWS_ACCESS_KEY_ID, or a profile of ~/.aws/credentials.",
-    "secret_key": "Use AWS_SECRET_ACCESS_KEY, or a profile of ~/.aws/credentials.",
-    "aws_access_key_id": "Use AWS_ACCESS_KEY_ID, or a profile of ~/.aws/credentials.",
-    "aws_secret_access_key": "Use AWS_SECRET_ACCESS_KEY, or a profile of ~/.aws/credentials.",
+    "password": "Set password_env to the environment variable that holds it, or use the keyring or netrc.",
+    "access_key": "Use AWS_ACCESS_KEY_ID, or a profile in ~/.aws/credentials.",
+    "secret_key": "Use AWS_SECRET_ACCESS_KEY, or a profile in ~/.aws/credentials.",
+    "aws_access_key_id": "Use AWS_ACCESS_KEY_ID, or a profile in ~/.aws/credentials.",
+    "aws_secret_access_key": "Use AWS_SECRET_ACCESS_KEY, or a profile in ~/.aws/credentials.",
 }
 
 
@@ -47,12 +47,12 @@ def backups_of(table: Table) -> BackupsConfig:
 def stores_of(values: Any, path: Path, where: str) -> tuple[StoreConfig, ...]:
     """Parse ``[[clusters.NAME.stores]]``. Raises ConfigError."""
     if not isinstance(values, list):
-        raise ConfigError(f"stores of {path} must be {where} tables.")
+        raise ConfigError(f"stores in {path} must be {where} tables.")
     stores = tuple(_store(Table(each, path, where)) for each in values)
     names = [store.name for store in stores]
     for name in names:
         if names.count(name) > 1:
-            raise ConfigError(f"Two stores in {where} of {path} are called {name!r}.", "Call one otherwise.")
+            raise ConfigError(f"Two stores in {where} of {path} are called {name!r}.", "Rename one of them.")
     return stores
 
 
@@ -62,8 +62,8 @@ def _store(table: Table) -> StoreConfig:
         raise ConfigError(f"A store in {table.place} has no name.", 'Give it one, like name = "nas".')
     if not _NAME.fullmatch(name) or name == "here":
         raise ConfigError(
-            f"{name!r} in {table.place} cannot be the name of a store.",
-            "Only letters, digits, '.', '_' and '-'; \"here\" is this machine.",
+            f"{name!r} in {table.place} is not a valid store name.",
+            "Use only letters, digits, '.', '_' and '-'. The name \"here\" is reserved for this machine.",
         )
     table = table.named(name)
     kind = table.word("kind", KINDS)
@@ -71,19 +71,19 @@ def _store(table: Table) -> StoreConfig:
         raise ConfigError(f"{table.place} has no kind.", nearest(kind, KINDS))
     for key in table.values:
         if key in _SECRETS:
-            raise ConfigError(f"{key} in {table.place}: no secret belongs in this file.", _SECRETS[key])
+            raise ConfigError(f"{key} in {table.place}: secrets do not belong in this file.", _SECRETS[key])
     schema = settings_of(kind)
     table.allow(_COMMON | set(get_type_hints(schema)))
     return StoreConfig(name, _settings(kind, schema, table), _rule(table.table("keep")), _encryption(table))
 
 
 def _settings(kind: str, schema: Any, table: Table) -> StoreSettings:
-    """Parse each field by its type; a missing one keeps its default."""
+    """Parse each field according to its type. A missing field keeps its default."""
     types, given = get_type_hints(schema), {}
     for field in fields(schema):
         if field.default is MISSING and not table.text(field.name):
             raise ConfigError(f"{table.place} has no {field.name}.", f"A store of kind {kind} needs one.")
-        type_ = next(iter(get_args(types[field.name])), types[field.name])  # of an optional field
+        type_ = next(iter(get_args(types[field.name])), types[field.name])  # unwrap `T | None`
         value = _READERS[type_](table, field.name)
         if value is not None:
             given[field.name] = value
@@ -97,10 +97,10 @@ def _encryption(table: Table) -> Encryption | None:
     identity = table.file("age_identity")
     if not recipients and not listed:
         if "age_recipients" in table.values or identity:
-            # An accidentally empty list would upload every secret of the cluster unencrypted.
+            # An accidentally empty list would upload all of the cluster's secrets unencrypted.
             raise ConfigError(
-                f"{table.place} is to be encrypted, and names no recipient.",
-                'Name one, like age_recipients = ["age1…"], or take the keys of age out.',
+                f"{table.place} has encryption settings but no recipient.",
+                'Add one, like age_recipients = ["age1…"], or remove the age_* keys.',
             )
         return None
     return Encryption(recipients, listed, identity)
@@ -112,14 +112,14 @@ def _mount_point(table: Table, key: str) -> Path | None:
         return table.absolute("path") if value else None
     if not isinstance(value, str) or not value:
         raise ConfigError(
-            f"{key} in {table.place} must be true, false or the folder where it is mounted.",
-            "true means that path itself is a mount point.",
+            f"{key} in {table.place} must be true, false or the directory where the share is mounted.",
+            "true means that the store's path is itself a mount point.",
         )
     point = table.absolute(key)
     if point == Path("/"):
         raise ConfigError(
-            f"{key} in {table.place}: / is always mounted, so it shows nothing.",
-            "Name the folder where the share is mounted.",
+            f"{key} in {table.place} cannot be /, because that is always mounted.",
+            "Specify the directory where the share is mounted.",
         )
     return point
 
@@ -131,7 +131,7 @@ _READERS: Mapping[Any, Callable[[Table, str], Any]] = {
     Folder: Table.absolute,
     MountPoint: _mount_point,
 }
-"""What reads a setting, by the type of its field."""
+"""The function that reads a setting, by the type of its field."""
 
 
 def _rule(table: Table) -> Rule:

@@ -1,4 +1,4 @@
-"""A table of clusters.toml. Errors name the file, the table and the key, and what would be right."""
+"""Typed access to a table of clusters.toml. Errors name the file, the table, the key and what is expected."""
 
 from __future__ import annotations
 
@@ -11,12 +11,15 @@ from typing import Any
 from etcdtui.errors import ConfigError
 from etcdtui.text import clean
 
-MOST = 1_000_000  # maximum for counts, days and hours: more is a typo, and beyond the range of dates
+# For counts, days and hours. A larger number is a typo, and would be beyond the range of dates.
+MOST = 1_000_000
 
 
 class Table:
-    """``where`` is its name in the file, like ``[clusters.prod]``. A method for a key returns None, or what
-    is empty, if the key is missing. All raise ConfigError."""
+    """A table of clusters.toml. ``header`` is its name in the file, such as ``[clusters.prod]``.
+
+    The getters return None or an empty value if the key is missing, and raise ConfigError if it is invalid.
+    """
 
     def __init__(self, values: Any, path: Path, where: str) -> None:
         if not isinstance(values, dict):
@@ -26,19 +29,19 @@ class Table:
 
     @property
     def place(self) -> str:
-        """Table and file, for errors."""
+        """The table and the file, for error messages."""
         return f"{self.where} of {self.path}"
 
     def named(self, name: str) -> Table:
-        """This table, with the name of what it describes in its errors."""
+        """Return this table with ``name`` added to its header, so that errors identify the host or store."""
         return Table(self.values, self.path, f"{self.where} {name}")
 
     def table(self, key: str, where: str = "") -> Table:
-        """A table within this one."""
+        """Return a nested table."""
         return Table(self.values.get(key, {}), self.path, where or f"{key} in {self.where}")
 
     def allow(self, keys: Collection[str]) -> None:
-        """Refuse all other keys."""
+        """Raise ConfigError if the table has a key that is not in ``keys``."""
         for key in self.values:
             if key not in keys:
                 raise ConfigError(
@@ -48,11 +51,11 @@ class Table:
     def text(self, key: str) -> str | None:
         value = self.values.get(key)
         if value is not None and not isinstance(value, str):
-            raise ConfigError(f"{key} in {self.place} must be a text in quotes.")
+            raise ConfigError(f"{key} in {self.place} must be a quoted string.")
         return value
 
     def word(self, key: str, words: Collection[str]) -> str:
-        """One of ``words``, in any letter case."""
+        """Return one of ``choices``, ignoring case."""
         value = (self.text(key) or "").lower()
         if value and value not in words:
             raise ConfigError(
@@ -61,12 +64,12 @@ class Table:
         return value
 
     def file(self, key: str) -> str | None:
-        """A path; ``~`` is expanded."""
+        """Return a path with ``~`` expanded."""
         value = self.text(key)
         return os.path.expanduser(value) if value else value
 
     def absolute(self, key: str) -> Path | None:
-        """An absolute path; ``~`` is expanded."""
+        """Return an absolute path with ``~`` expanded."""
         value = self.file(key)
         if value is None:
             return None
@@ -84,27 +87,25 @@ class Table:
         return port_of(self.values[key], f"{key} in {self.place}") if key in self.values else None
 
     def number(self, key: str, *, whole: bool) -> float | None:
-        """A number from 0 to MOST."""
+        """Return a number from 0 to MAX_NUMBER."""
         value = self.values.get(key)
         if value is None:
             return None
         right = isinstance(value, int if whole else int | float)
         if isinstance(value, bool) or not right or not 0 <= value <= MOST:
             kind = "whole number" if whole else "number"
-            raise ConfigError(
-                f"{key} = {_shown(value)} in {self.place} must be a {kind}, 0 or more, and {MOST} at most."
-            )
+            raise ConfigError(f"{key} = {_shown(value)} in {self.place} must be a {kind} from 0 to {MOST}.")
         return float(value)
 
     def texts(self, key: str, example: str) -> tuple[str, ...]:
         value = self.values.get(key, [])
         if not isinstance(value, list) or not all(isinstance(text, str) for text in value):
-            raise ConfigError(f"{key} in {self.place} must be a list of texts, like {example}.")
+            raise ConfigError(f"{key} in {self.place} must be a list of strings, like {example}.")
         return tuple(value)
 
 
 def no_nul(value: Any, path: Path, where: str = "the file") -> None:
-    """Raises for NUL characters, which TOML allows, but system calls do not."""
+    """Raise ConfigError for NUL characters, which TOML allows but system calls do not."""
     if isinstance(value, dict):
         for key, below in value.items():
             no_nul(key, path, f"a name in {where}")
@@ -113,29 +114,29 @@ def no_nul(value: Any, path: Path, where: str = "the file") -> None:
         for below in value:
             no_nul(below, path, where)
     elif isinstance(value, str) and "\0" in value:
-        raise ConfigError(f"There is a NUL character in {where} of {path}.", "Take it out (\\u0000 in TOML).")
+        raise ConfigError(f"There is a NUL character in {where} of {path}.", "Remove it (\\u0000 in TOML).")
 
 
 def port_of(value: Any, where: str) -> int:
     """Parse a port from a number or a string. Raises ConfigError."""
     try:
-        port = value if isinstance(value, int) else int(value) if isinstance(value, str) else 0
+        port = int(value) if isinstance(value, int | str) else 0
     except ValueError:
         port = 0
     if isinstance(value, bool) or not 0 < port < 65536:
-        raise ConfigError(f"{_shown(value)} is no port ({where}).", "A port is a number from 1 to 65535.")
+        raise ConfigError(f"{_shown(value)} is not a valid port ({where}).", "Use a number from 1 to 65535.")
     return port
 
 
 def nearest(word: str, words: Collection[str]) -> str:
-    """Advice for a mistyped word."""
+    """Return a hint for a mistyped word: the closest choice, or else all of them."""
     close = difflib.get_close_matches(word, words, n=1)
-    return f"Did you mean {close[0]!r}?" if close else f"Known: {', '.join(words)}."
+    return f"Did you mean {close[0]!r}?" if close else f"Choose from: {', '.join(words)}."
 
 
 def _shown(value: Any) -> str:
-    """A wrong value for an error message, shortened."""
+    """Format an invalid value for an error message, shortening it if necessary."""
     try:
         return clean(repr(value), 60)
-    except ValueError:  # Python prints no integer of more than 4300 digits
-        return "a number of thousands of digits"
+    except ValueError:  # Python does not print integers of more than 4300 digits
+        return "a number with thousands of digits"

@@ -1,4 +1,4 @@
-"""Reads small text files written by users, in any encoding of common editors."""
+"""Reads small user-written text files in any encoding that common editors produce."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ import stat
 from pathlib import Path
 
 LARGEST = 4 * 1024 * 1024
-"""Maximum size of a file in bytes; a larger one was probably named by mistake."""
+"""A larger file was probably specified by mistake."""
 LARGEST_KUBECONFIG = 16 * 1024 * 1024
-"""More than a thousand clusters with their certificates."""
+"""Enough for more than a thousand clusters with their certificates."""
 
 _MARKS = (
     (codecs.BOM_UTF8, "utf-8"),
@@ -25,13 +25,13 @@ _STRANGE = {
     "\u201d": "a curly quotation mark",
     "\u2018": "a curly quotation mark",
     "\u2019": "a curly quotation mark",
-    "```": "the mark of a code block",
+    "```": "a Markdown code fence",
 }
-"""What word processors, chats and web pages put in place of what was typed."""
+"""Characters that word processors, chats and web pages substitute for what was typed."""
 
 
 def read_bytes(path: Path, limit: int = LARGEST) -> bytes:
-    """Content of a file. Raises OSError, also for files larger than ``limit``."""
+    """Return the contents of a file. Raises OSError, also if the file is larger than ``limit``."""
     descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
     with os.fdopen(descriptor, "rb") as file:
         status = os.fstat(descriptor)
@@ -41,12 +41,12 @@ def read_bytes(path: Path, limit: int = LARGEST) -> bytes:
             os.set_blocking(descriptor, True)
         data = file.read(limit + 1) or b""
     if len(data) > limit:
-        raise OSError(errno.EFBIG, f"it has more than {limit >> 20} MiB", str(path))
+        raise OSError(errno.EFBIG, f"it is larger than {limit >> 20} MiB", str(path))
     return data
 
 
 def read_text(path: Path, limit: int = LARGEST) -> str:
-    """Text of a file. Raises like ``read_bytes``, and UnicodeDecodeError."""
+    """Return the text of a file. Raises the errors of ``read_bytes``, and UnicodeDecodeError."""
     return decoded(read_bytes(path, limit))
 
 
@@ -57,9 +57,9 @@ def decoded(data: bytes) -> str:
 
 
 def strange_sign(text: str) -> str:
-    """What to do about a text that is not understood, where a sign in it was not typed; else empty."""
+    """Return a hint if the text contains a character that is typical of copy and paste, otherwise ""."""
     for number, line in enumerate(text.split("\n"), 1):
         for sign, name in _STRANGE.items():
             if sign in line:
-                return f"Line {number} has {name}, as text copied from a document has: type it again."
+                return f"Line {number} contains {name}, probably pasted from a document. Retype that line."
     return ""

@@ -1,4 +1,4 @@
-"""The user who runs etcdtui: name, and folders for the configuration, records and backups."""
+"""The user who runs etcdtui: their name, and their directories for configuration, state and backups."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from etcdtui.model.backups.file_names import safe
 
 
 def user_name() -> str:
-    """Name of the user; the user ID if it has no name, as in pods of OpenShift."""
+    """Return the user's name, or the user ID if it has no name, as in OpenShift pods."""
     try:
         return getpass.getuser()
     except (KeyError, OSError):
@@ -19,17 +19,21 @@ def user_name() -> str:
 
 
 def configuration_file() -> Path:
-    """``~/.config/etcdtui/clusters.toml``, or below XDG_CONFIG_HOME."""
+    """Return ``~/.config/etcdtui/clusters.toml``, honouring XDG_CONFIG_HOME."""
     return _xdg("XDG_CONFIG_HOME", ".config") / "clusters.toml"
 
 
 def state_directory() -> Path:
-    """``~/.local/state/etcdtui``, or below XDG_STATE_HOME: journals and the last known inventory."""
+    """Return the directory for journals and inventories: ``~/.local/state/etcdtui``, honouring
+    XDG_STATE_HOME.
+    """
     return _xdg("XDG_STATE_HOME", ".local/state")
 
 
 def backups_directory(cluster: str) -> Path:
-    """``~/.local/share/etcdtui/backups/CLUSTER``, or below XDG_DATA_HOME: local copies of backups."""
+    """Return the directory for local backups: ``~/.local/share/etcdtui/backups/CLUSTER``, honouring
+    XDG_DATA_HOME.
+    """
     folder = re.sub(r"^\.", "_", safe(cluster)) or "_"
     return _xdg("XDG_DATA_HOME", ".local/share") / "backups" / folder
 

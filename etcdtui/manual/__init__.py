@@ -1,1 +1,1 @@
-"""User manual: a Markdown page for each topic, and their lookup."""
+"""The user manual: one Markdown page per topic, and the code that looks them up."""

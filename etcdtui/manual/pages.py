@@ -1,4 +1,4 @@
-"""Pages of the manual, read from the files in this folder, so that no list has to be maintained."""
+"""The pages of the manual. They are read from this directory, so no list has to be maintained."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ FOLDER = Path(__file__).parent
 
 @dataclass(frozen=True, slots=True)
 class Page:
-    """A page. Its first line is the title."""
+    """A page of the manual. Its first line is the title."""
 
     topic: str
     text: str
@@ -25,12 +25,12 @@ class Page:
 
 
 def pages() -> tuple[Page, ...]:
-    """All pages by topic."""
+    """Return all pages, sorted by topic."""
     return tuple(Page(path.stem, path.read_text(encoding="utf-8")) for path in sorted(FOLDER.glob("*.md")))
 
 
 def page(topic: str) -> Page:
-    """The page about ``topic``, which may be an alert. Raises ConfigError with the closest match."""
+    """Return the page about ``topic``, which may be an alert name. Raises ConfigError with a suggestion."""
     found = {each.topic: each for each in pages()}
     word = topic.strip().lower().removesuffix(".md")
     if word in found:
@@ -41,12 +41,11 @@ def page(topic: str) -> Page:
 
 
 def _instead(word: str, known: tuple[Page, ...]) -> str:
-    """Suggestion: the page with a similar name, or else the one that mentions
-    the word most often, or all pages."""
+    """Suggest a page with a similar name, or the one that mentions the query most, or else all pages."""
     close = difflib.get_close_matches(word, [each.topic for each in known], n=1)
     if close:
         return f"Did you mean {close[0]!r}?"
     most = max(known, key=lambda each: each.text.lower().count(word))
     if len(word) > 2 and word in most.text.lower():
-        return f"The page {most.topic!r} says most about it."
+        return f"Try the page {most.topic!r}, which mentions it most often."
     return f"Pages: {', '.join(each.topic for each in known)}."

@@ -1,5 +1,4 @@
-"""OpenShift cluster ID and release from the ClusterVersion object, as found in
-the API, in etcd and in snapshots."""
+"""The OpenShift cluster ID and release from the ClusterVersion object in the API, etcd or a snapshot."""
 
 from __future__ import annotations
 
@@ -8,8 +7,11 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class ClusterVersion:
-    """``cluster_id``: assigned at installation. ``version``: the full release the cluster has or is being
-    updated to, for example 4.16.3. Both are empty if unknown or without OpenShift."""
+    """The identity of an OpenShift cluster. Both fields are empty if unknown or without OpenShift.
+
+    ``cluster_id`` is assigned at installation. ``version`` is the full release that the cluster has or is
+    being updated to, for example 4.16.3.
+    """
 
     cluster_id: str = ""
     version: str = ""
@@ -19,5 +21,5 @@ class ClusterVersion:
         return f"OpenShift cluster {self.cluster_id}{release}"
 
     def other_than(self, other: ClusterVersion) -> bool:
-        """Whether both IDs are known and differ."""
+        """Return whether both IDs are known and differ."""
         return bool(self.cluster_id and other.cluster_id) and self.cluster_id != other.cluster_id

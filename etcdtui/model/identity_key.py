@@ -8,7 +8,7 @@ T = TypeVar("T")
 
 
 class IdentityKey(Generic[T]):
-    """Compares an immutable value by identity. The reference prevents the reuse of its id()."""
+    """Compares an immutable value by identity. Holding a reference prevents its id() from being reused."""
 
     __slots__ = ("value",)
 

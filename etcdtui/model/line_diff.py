@@ -8,12 +8,12 @@ from difflib import SequenceMatcher
 from enum import StrEnum
 from typing import Final
 
-ALIGNED: Final = 1000  # most lines that difflib aligns: its time grows with the square or worse
+ALIGNED: Final = 1000  # difflib takes quadratic time or worse
 CONTEXT: Final = 2  # unchanged lines before and after a change
 
 
 class Sign(StrEnum):
-    """What became of a line. ``FOLDED`` stands for unchanged lines that are left out."""
+    """What happened to a line. ``FOLDED`` stands for unchanged lines that are left out."""
 
     SAME = " "
     REMOVED = "-"
@@ -25,7 +25,7 @@ DiffLine = tuple[Sign, str]
 
 
 def diff_lines(before: Sequence[str], after: Sequence[str]) -> list[DiffLine]:
-    """The changed lines with their neighbours and the lines that they are nested in; empty if none."""
+    """Return the changed lines with their neighbours and the lines that they are nested in."""
     if before == after:
         return []
     align = _align_well if max(len(before), len(after)) <= ALIGNED else _align_quickly
@@ -48,8 +48,8 @@ def _align_well(before: Sequence[str], after: Sequence[str]) -> Iterator[DiffLin
 
 
 def _align_quickly(before: Sequence[str], after: Sequence[str]) -> Iterator[DiffLine]:
-    """In one pass. Correct, but not always the shortest."""
-    surplus = Counter(after)  # of the lines still to come
+    """Align the lines in linear time. The diff is correct, but not always the shortest."""
+    surplus = Counter(after)  # counts the lines that are still to come
     surplus.subtract(before)
     old = new = 0
     while old < len(before) and new < len(after):
@@ -70,7 +70,7 @@ def _align_quickly(before: Sequence[str], after: Sequence[str]) -> Iterator[Diff
 
 def _choose_lines(lines: Sequence[DiffLine]) -> set[int]:
     kept: set[int] = set()
-    parents: list[tuple[int, int]] = []  # depth and number
+    parents: list[tuple[int, int]] = []  # depth and index
     for number, (sign, text) in enumerate(lines):
         if bare := text.lstrip(" "):
             # YAML does not indent the items of a list below their key.

@@ -6,15 +6,15 @@ import re
 from collections import Counter
 from dataclasses import dataclass, field, replace
 
-_NAMED = re.compile(r"memberID:(\d+)")  # in an alarm as a member reports it
+_NAMED = re.compile(r"memberID:(\d+)")
 
 
 @dataclass(frozen=True, slots=True)
 class Member:
-    """An entry of the member list. A member that never started has no name and no client URLs.
+    """An entry of the member list. A member that has never started has no name and no client URLs.
 
-    ``listed`` is False for a member known only from the host configuration: its ``id`` is then a placeholder.
-    ``apart``: an address that distinguishes members with the same name.
+    ``listed`` is False for a member that is only known from the host configuration, in which case its ``id``
+    is a placeholder. ``apart`` is an address that distinguishes members with the same name.
     """
 
     id: int
@@ -51,13 +51,13 @@ class Member:
             return self.client_urls[0]
         if self.name and self.apart:
             return f"{self.name} ({self.apart})"
-        return self.name or (
-            f"unstarted {self.peer_urls[0]}" if self.peer_urls else f"unstarted {self.hex_id}"
-        )
+        if self.name:
+            return self.name
+        return f"unstarted {self.peer_urls[0] if self.peer_urls else self.hex_id}"
 
 
 def host_of_url(url: str) -> str:
-    """Host name or address, without port and brackets."""
+    """Return the host name or address of a URL, without port and brackets."""
     return _authority(url).rpartition(":")[0].strip("[]")
 
 
@@ -81,7 +81,7 @@ class MemberList:
 
     @property
     def provisional(self) -> bool:
-        """Whether no member gave it: the IDs of its members are placeholders."""
+        """Whether the list did not come from a member, so that its member IDs are placeholders."""
         return self.cluster_id == 0
 
     @property
@@ -106,7 +106,7 @@ def _told_apart(members: tuple[Member, ...]) -> tuple[Member, ...]:
 
 @dataclass(frozen=True, slots=True)
 class EndpointStatus:
-    """Status that a member reports of itself (maintenance status). Sizes in bytes; leader 0 means none."""
+    """The status that a member reports about itself. Sizes are in bytes, and leader 0 means no leader."""
 
     cluster_id: int
     member_id: int
@@ -133,8 +133,11 @@ class EndpointStatus:
 
     @property
     def own_alarms(self) -> tuple[str, ...]:
-        """Those that concern this member: a full database stops the writes of all, but CORRUPT names the
-        member that differs, if etcd knows it."""
+        """The alarms that concern this member.
+
+        A full database stops writes on all members, but CORRUPT names the member that differs, if etcd knows
+        it.
+        """
         other = bool(self.corrupt_members) and self.member_id not in self.corrupt_members
         return tuple(kind for kind in self.alarms if kind != "CORRUPT" or not other)
 
@@ -147,8 +150,11 @@ class EndpointStatus:
 
 @dataclass(frozen=True, slots=True)
 class Timing:
-    """Summary of a histogram, in seconds. ``tail`` is the p99, but never above the third slowest sample, so
-    that one stall does not decide it; 0 with fewer than three samples."""
+    """A summary of a histogram, in seconds.
+
+    ``tail`` is the p99, capped at the third slowest sample so that a single stall does not determine it. It
+    is 0 with fewer than three samples.
+    """
 
     count: int = 0
     median: float = 0.0
@@ -167,7 +173,7 @@ class PeerRoundTrip:
 
 @dataclass(frozen=True, slots=True)
 class MethodCalls:
-    """Finished calls of one gRPC method. ``failed``: by the server's fault, not the client's."""
+    """The finished calls of one gRPC method. ``failed`` counts server errors, not client errors."""
 
     method: str
     count: int
@@ -176,19 +182,19 @@ class MethodCalls:
 
 @dataclass(frozen=True, slots=True)
 class Traffic:
-    """Per second: bytes to and from its clients, keys written in the cluster, seconds spent compacting."""
+    """Rates per second: bytes to and from clients, keys written in the cluster, time spent compacting."""
 
     sent: float = 0.0
     received: float = 0.0
     writes: float = 0.0
     compacting: float = 0.0
-    snapshot: bool = False  # ``sent`` includes one
+    snapshot: bool = False  # ``sent`` includes a snapshot
     defragmenting: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class DiskMetrics:
-    """Values from two scrapes of /metrics, in seconds. None: too few samples."""
+    """Values from two scrapes of /metrics, in seconds. None means that there were too few samples."""
 
     fsync_p99: float | None = None
     commit_p99: float | None = None

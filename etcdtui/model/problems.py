@@ -23,20 +23,20 @@ class Fault(StrEnum):
     HOST_KEY = "host key"  # the host key of the SSH host is unknown
     OTHER_HOST = "another host key"  # the SSH host has another key than before
     NO_TOOLS = "no tools"  # a required tool is missing on the host
-    NOT_ASKED = "not asked"  # no host to query it through: its own state is unknown
+    NOT_ASKED = "not asked"  # no host to query it through, so its state is unknown
     ODD = "unexpected answer"
 
 
 ACCESS = frozenset({Fault.LOGIN, Fault.RIGHTS})
-"""Faults of a login: the API or host responds, but refuses access."""
+"""Faults in which the API or host responds but refuses access."""
 
 
 @dataclass(frozen=True, slots=True)
 class Problem:
-    """A failure of one source: kind, message and advice.
+    """A failure of one source, with its kind, message and advice.
 
-    ``of_asker``: the query host is the cause, so the queried one may be fine. ``host_key``:
-    fingerprint that the user has to confirm.
+    If ``caused_by_query_host`` is set, the member being queried may be fine. ``host_key`` is a fingerprint
+    that the user has to confirm.
     """
 
     fault: Fault

@@ -1,4 +1,4 @@
-"""A value with its age and the present problem of its source."""
+"""A value with its age and the current problem of its source."""
 
 from __future__ import annotations
 
@@ -12,32 +12,36 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)  # with slots, Reading[int]() is a TypeError in Python 3.11
 class Reading(Generic[T]):
-    """Last good value of a source. Times are epoch seconds.
+    """The last good value of a source. Times are in epoch seconds.
 
-    ``problem`` is set while the source fails; the last ``value`` stays with its age, so a
-    failing source never empties the screen.
+    ``problem`` is set while the source is failing. The last ``value`` is kept with its age, so a failing
+    source never empties the screen.
     """
 
     value: T | None = None
     at: float | None = None
     problem: Problem | None = None
-    since: float | None = None  # start of the present problem
+    since: float | None = None
 
     def good(self, value: T, now: float) -> Reading[T]:
-        """The reading after a successful response."""
+        """Return the reading after a successful response."""
         return Reading(value, now)
 
     def failed(self, problem: Problem, now: float) -> Reading[T]:
-        """The reading after a failure; the last value and the start of the problem are kept."""
+        """Return the reading after a failure, keeping the last value and the time at which the problem
+        started.
+        """
         began = self.since if self.problem is not None and self.since is not None else now
         return Reading(self.value, self.at, problem, began)
 
     def age(self, now: float) -> float | None:
-        """Seconds since the last good value; None without one."""
+        """Return the seconds since the last good value, or None if there has been none."""
         return None if self.at is None else max(0.0, now - self.at)
 
     def current(self, now: float, limit: float) -> T | None:
-        """The value if the source works and the value is at most ``limit`` seconds old; else None."""
+        """Return the value if the source works and the value is at most ``max_age`` seconds old, otherwise
+        None.
+        """
         age = self.age(now)
         if self.problem is not None or age is None or age > limit:
             return None

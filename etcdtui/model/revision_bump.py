@@ -1,4 +1,4 @@
-"""Counts of revisions, where a restore may have raised the revision without writes."""
+"""Counts revisions, allowing for a restore that bumped the revision without any writes."""
 
 from __future__ import annotations
 
@@ -7,15 +7,15 @@ from typing import Final
 from etcdtui.text import grouped
 
 RAISE: Final = 1_000_000_000
-"""Amount by which OpenShift's scripts raise the revision by default, as etcd recommends."""
+"""The amount by which OpenShift's scripts bump the revision by default, as etcd recommends."""
 
 
 def skipped(count: int) -> bool:
-    """Whether the count includes a raise by a restore: writes never add that many between two readings."""
+    """Return whether the count includes a restore's bump. Writes never add that many between two readings."""
     return count >= RAISE
 
 
 def in_revisions(count: int) -> str:
-    """For example: 1 revision, 18,442 revisions."""
+    """Format a count such as "1 revision" or "18,442 revisions"."""
     said = f"{grouped(count)} {'revision' if count == 1 else 'revisions'}"
-    return f"{said} (with those that a restore skipped)" if skipped(count) else said
+    return f"{said} (including those that a restore skipped)" if skipped(count) else said

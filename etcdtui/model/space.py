@@ -1,4 +1,4 @@
-"""What fills a database. Sizes are bytes of keys and values as etcd stores them."""
+"""What takes up space in a database. Sizes are the bytes of keys and values as etcd stores them."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Group:
-    """The keys of one kind in one namespace. ``history``: bytes of older revisions and of deleted keys."""
+    """The keys of one kind in one namespace. ``history`` is the size of older revisions and deleted keys."""
 
     kind: str  # with its API group, as oc takes it: scanreports.audit.example.com
     namespace: str
     keys: int
     live: int
     history: int
-    prefix: str = ""  # that these keys begin with, and no others; empty if there is none
+    prefix: str = ""  # selects exactly these keys; empty if no prefix does
     kubernetes: bool = True
 
     @property
@@ -30,7 +30,7 @@ def add_groups(kind: str, groups: Sequence[Group]) -> Group:
 
 @dataclass(frozen=True, slots=True)
 class KeySize:
-    """One key, with the number and size of the revisions that are meant."""
+    """One key, with the number and total size of the revisions that were counted."""
 
     key: str
     size: int
@@ -39,17 +39,20 @@ class KeySize:
 
 @dataclass(frozen=True, slots=True)
 class Space:
-    """One database; each list starts with the largest. ``used``: bytes of the pages that are not free."""
+    """The space usage of one database, with each list sorted largest first.
+
+    ``used`` is the size of the pages that are not free.
+    """
 
     file: int
     used: int
     groups: tuple[Group, ...]
-    largest: tuple[KeySize, ...] = ()  # by their present values
+    largest: tuple[KeySize, ...] = ()  # by their current values
     rewritten: tuple[KeySize, ...] = ()  # by their older revisions
 
     @property
     def kinds(self) -> list[Group]:
-        """Over all namespaces: a kind may be small in each and large in all."""
+        """The totals by kind across all namespaces. A kind may be small in each but large overall."""
         by_kind: dict[str, list[Group]] = {}
         for group in self.groups:
             by_kind.setdefault(group.kind, []).append(group)
@@ -70,7 +73,7 @@ class Space:
 
     @property
     def overhead(self) -> int:
-        """Indexes, leases, and the unused rest of pages."""
+        """The bytes of indexes, leases and the unused parts of pages."""
         return self.used - self.live - self.history
 
     @property
@@ -94,7 +97,7 @@ class Grown:
 
 
 def compare_groups(before: Space, after: Space) -> tuple[Grown, ...]:
-    """The groups that changed, from the most grown to the most shrunk."""
+    """Return the groups that changed, from the largest growth to the largest shrinkage."""
     old = {(group.kind, group.namespace): group for group in before.groups}
     changes = []
     for group in after.groups:

@@ -1,4 +1,4 @@
-"""The answer to "what fills it", and its text for the screen and the command line. Pure."""
+"""The report on what fills a database, and its text for the dashboard and the command line. Pure."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from etcdtui.model.space import Group, Grown, Space, add_groups
 from etcdtui.text import age, clean, counted, grouped, size
 
 DAY = 86400
-DELETE = "Too little can be freed. Delete what is not needed of these"
+DELETE = "Too little can be reclaimed. Delete what you do not need from these"
 
 
 @dataclass(frozen=True, slots=True)
 class Table:
-    """Numbers come first in each row, so that no name is cut."""
+    """A table of the report. The numbers come first in each row, so that no name has to be truncated."""
 
     title: str
     columns: str
@@ -24,16 +24,19 @@ class Table:
 
 @dataclass(frozen=True, slots=True)
 class SpaceReport:
-    """``source``: the cluster or the file. Quota, days and deletions are known of a running cluster only."""
+    """The space usage of ``source``, which is a cluster or a file.
+
+    The quota, the days left and the deletions are only known for a running cluster.
+    """
 
     source: str
     space: Space
     quota: int | None = None
     days_left: float | None = None
     deletions: tuple[Deletion, ...] = ()
-    since: str = ""  # the backup that ``grown`` compares with
+    since: str = ""  # the backup that ``growth`` is measured against
     grown: tuple[Grown, ...] = ()
-    not_compared: str = ""  # why there is none
+    not_compared: str = ""  # why no comparison was possible
 
     def list_totals(self) -> list[tuple[str, str]]:
         space = self.space
@@ -46,25 +49,25 @@ class SpaceReport:
             ("History", f"{size(space.history)}, until the next compaction"),
             ("Overhead", f"{size(space.overhead)} of indexes and partly filled pages"),
             ("Free pages", f"{size(space.free)}, until a defragmentation"),
-            ("Can be freed", describe_gain(space, self.quota)),
+            ("Reclaimable", describe_gain(space, self.quota)),
         ]
         if self.days_left:
-            totals.append(("Quota reached", f"in {age(self.days_left * DAY)}, by the sizes of the backups"))
+            totals.append(("Quota reached", f"in {age(self.days_left * DAY)}, judging by the backup sizes"))
         if self.since:
             total = _sign(sum(one.size for one in self.grown))
             totals.append(("Growth", f"{total} of live data since {clean(self.since, 400)}"))
         elif self.not_compared:
-            totals.append(("Growth", f"not known: {clean(self.not_compared, 400)}"))
+            totals.append(("Growth", f"unknown: {clean(self.not_compared, 400)}"))
         return totals
 
     def list_tables(self, most: int) -> list[Table]:
-        """Those that have rows, each with its first ``most``."""
+        """Return the tables that are not empty, each limited to ``max_rows``."""
         space = self.space
         tables = (
             _tabulate("By kind and namespace", space.groups, most),
             _tabulate("By kind", space.kinds, most),
             Table(
-                "Grown most",
+                "Largest growth",
                 _align("LIVE", "KEYS", ""),
                 tuple(
                     _align(_sign(one.size), f"{one.keys:+,}", one.group.name)
@@ -78,7 +81,7 @@ class SpaceReport:
                 tuple(_align(size(one.size), one.key) for one in space.largest[:most]),
             ),
             Table(
-                "Rewritten most since the last compaction",
+                "Most rewritten since the last compaction",
                 _align("TIMES", "HISTORY", ""),
                 tuple(
                     _align(grouped(one.revisions), size(one.size), one.key) for one in space.rewritten[:most]

@@ -1,19 +1,22 @@
-"""Keys and commands of the screen that change the cluster, as findings and advice name them.
+"""Dashboard keys and commands that change the cluster, as findings and advice refer to them.
 
-Read-only mode refuses them. There an advice names what is left: a command to run by hand, or a page of the
-manual.
+Read-only mode refuses them. In that mode, advice points to a command to run manually or to a manual page.
 """
 
 from __future__ import annotations
 
 from enum import Enum
 
-from etcdtui.model.hints import ReadKey, name_command, name_key, name_page, pick
+from etcdtui.model.hints import name_command, name_diagnosis, name_key, name_page, pick
 
 
 class WriteKey(Enum):
-    """``key`` is pressed or typed on the screen, ``command`` replaces it on the command line (``name_key``).
-    ``page`` of the manual is about it. ``by_hand`` does the same where the key is refused."""
+    """An action that changes the cluster.
+
+    ``key`` is pressed or typed in the dashboard, and ``command`` replaces it on the command line (see
+    ``format_key_hint``). ``page`` is the manual page about it. ``manual_command`` does the same where the key
+    is refused.
+    """
 
     REPAIR = "F", "fix", "diagnosis"
     REPLACE = "X", ":replace", "replace"
@@ -38,26 +41,39 @@ class WriteKey(Enum):
         return name_key(self.key, self.command)
 
     def shown(self, read_only: bool) -> str:
-        """What an advice names, at its end or in parentheses."""
+        """Return the key or command to show at the end of a piece of advice, or in parentheses."""
         return (self.by_hand or name_page(self.page)) if read_only else str(self)
 
     def to(self, goal: str, read_only: bool) -> str:
-        """A next step of its own; ``goal`` is an infinitive."""
-        return _word_step(goal, read_only, self.shown(read_only))
+        """Return a complete instruction such as "Press b to back up now." ``goal`` is an infinitive."""
+        return _word_step(goal, self.shown(read_only), only_explains=read_only and not self.by_hand)
 
 
 def name_repair(row: str, read_only: bool, node: str = "NODE") -> str:
-    """``row`` says where the key is pressed. In read-only mode the member's diagnosis shows the command."""
-    key, command = ReadKey.DIAGNOSE.value if read_only else (WriteKey.REPAIR.key, WriteKey.REPAIR.command)
-    return pick(f"{key} on {row}", name_command(command, node))
+    """Return how to repair a member: the key to press on ``row``, or the command.
+
+    In read-only mode this points to the member's diagnosis, which shows the command to run manually.
+    """
+    if read_only:
+        return name_diagnosis(row, node)
+    return pick(f"{WriteKey.REPAIR.key} on {row}", name_command(WriteKey.REPAIR.command, node))
 
 
 def advise_repair(goal: str, read_only: bool, node: str, *, row: str = "") -> str:
-    """A next step of its own; ``goal`` is an infinitive."""
-    return _word_step(goal, read_only, name_repair(row or node, read_only, node))
+    """Return a complete instruction to repair a member. ``goal`` is an infinitive."""
+    return _word_step(goal, name_repair(row or node, read_only, node), only_explains=read_only)
 
 
-def _word_step(goal: str, read_only: bool, hint: str) -> str:
-    """A key comes first. A command comes last, to be copied."""
-    goal = f"how to {goal}" if read_only else goal
-    return pick(f"{hint}: {goal}.", f"{goal[:1].upper()}{goal[1:]}: {hint}")
+def _word_step(goal: str, hint: str, *, only_explains: bool) -> str:
+    """Combine a key or command with its goal. A shell command comes last so that it can be copied.
+
+    ``only_explains`` means that ``hint`` shows how to reach the goal instead of reaching it.
+    """
+    if only_explains:
+        goal = f"see how to {goal}"
+    if hint.startswith(":"):
+        return f"Run {hint} to {goal}."
+    first_word = hint.partition(" ")[0]
+    if len(first_word) == 1 or first_word == "Enter":
+        return f"Press {hint} to {goal}."
+    return f"To {goal}, run: {hint}"

@@ -1,7 +1,7 @@
-"""Shell scripts that run on hosts, most of them as root: constant text for any POSIX sh.
+"""Shell scripts that run on hosts, most of them as root. They are constant text for any POSIX sh.
 
-Variable parts are arguments. Comment lines at the top of a file are not sent. A line ``. ./NAME.sh`` includes
-that file, as in the shell itself.
+Everything that varies is passed as an argument. Comment lines at the top of a file are not sent. A line ``.
+./NAME.sh`` includes that file, as it would in the shell itself.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ _INCLUDED = re.compile(r"^\. (\.\.?/[\w./]+)\.sh\n", re.MULTILINE)
 
 
 def script(name: str) -> str:
-    """Text of the script ``name``, a path below this folder without ``.sh``."""
+    """Return the text of the script ``name``, which is a path below this directory without ``.sh``."""
     return _read(Path(__file__).parent / f"{name}.sh")
 
 

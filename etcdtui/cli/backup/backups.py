@@ -1,4 +1,4 @@
-"""Commands for backups, suited for cron, systemd timers and pipelines."""
+"""The backup, backups and prune commands, which are suitable for cron, systemd timers and pipelines."""
 
 from __future__ import annotations
 
@@ -34,34 +34,51 @@ if TYPE_CHECKING:
 
 
 def register(commands: Commands, shared: Shared) -> None:
-    """``etcdtui backup``, ``backups`` and ``prune``."""
+    """Add the ``backup``, ``backups`` and ``prune`` commands."""
     take = commands.add_parser(
         "backup",
         parents=[shared.where, shared.events, shared.metrics, shared.keep],
-        codes="0 verified and in every place, 1 verified, but a place or the removal of old ones failed, "
-        "2 no verified backup",
+        description="Take an etcd backup, verify it, and copy it to this machine and the configured stores.",
+        examples=("etcdtui backup", "etcdtui backup --keep last=7,weekly=4 --yes"),
+        codes={
+            0: "the backup is verified and stored in every location",
+            1: "the backup is verified, but copying or pruning failed",
+            2: "no verified backup was made",
+        },
     )
-    take.add_argument("--store", action="append", metavar="NAME", help="only this store; may be repeated")
-    take.add_argument("--host", metavar="NAME", help="take it there instead of on the best host")
     take.add_argument(
-        "--second-node", action="store_true", help="copy it to a second control plane node, too"
+        "--store", action="append", metavar="NAME", help="upload only to this store (can be repeated)"
+    )
+    take.add_argument("--host", metavar="NAME", help="take the backup on this host (default: the best one)")
+    take.add_argument(
+        "--second-node", action="store_true", help="also copy the backup to a second control plane node"
     )
     take.set_defaults(run=_backup)
 
     listed = commands.add_parser(
         "backups",
         parents=[shared.where, shared.json, shared.metrics],
-        codes="0 the last verified backup is off the cluster and young enough, 1 it is not, 3 not known: a "
-        "place does not respond",
+        description="List the backups on the nodes, on this machine and in the configured stores.",
+        examples=("etcdtui backups",),
+        codes={
+            0: "the last verified backup is recent and stored off the cluster",
+            1: "there is no such backup",
+            3: "unknown, because a location is not responding",
+        },
     )
-    listed.set_defaults(run=_backups, could_not=UNKNOWN)
+    listed.set_defaults(run=_backups, error_exit_code=UNKNOWN)
 
     removal = commands.add_parser(
         "prune",
         parents=[shared.where, shared.events, shared.keep],
-        description="Shows the list; removes it with --yes only.",
-        codes="0 nothing is left to remove, 1 only shown, for --yes was not given, 2 not all could be "
-        "removed, or a place could not be listed",
+        description="Remove old backups according to your retention rules. Without --yes, only list the "
+        "backups that would be removed.",
+        examples=("etcdtui prune --keep last=7,weekly=4", "etcdtui prune --yes"),
+        codes={
+            0: "nothing is left to remove",
+            1: "nothing was removed, because --yes was not given",
+            2: "a backup could not be removed, or a location could not be listed",
+        },
     )
     removal.set_defaults(run=_prune)
 
@@ -95,8 +112,9 @@ def _prune(options: argparse.Namespace) -> int:
 
 
 def _kept_by(config: ClusterConfig, rule: Rule | None) -> ClusterConfig:
-    """The same configuration with this retention rule, if given, for this machine
-    and all locations that have a rule."""
+    """Return the configuration with ``rule``, if given, applied to this machine and to every location that
+    already has a retention rule.
+    """
     from dataclasses import replace
 
     if rule is None:
@@ -117,8 +135,11 @@ def backup(
     verbose: bool = False,
     metrics: prometheus.MetricsFile,
 ) -> int:
-    """Exit codes 0: verified and in every location; 1: verified, but a later
-    step failed; 2: no verified backup."""
+    """Take a backup and return the exit code.
+
+    0: it is verified and stored in every location. 1: it is verified, but a later step failed. 2: there is no
+    verified backup.
+    """
     from etcdtui.cli.backup import prometheus
     from etcdtui.monitoring.readiness import places_listed
     from etcdtui.procedures.backup.plan import BackupRequest, find_store_problems
@@ -132,22 +153,25 @@ def backup(
             hosts = [host_state.name for host_state in cluster.view().hosts]
             check_names("host", [host] if host and hosts else (), hosts)
             for problem in find_store_problems(cluster.wait(places_listed, STORES), stores or configured):
-                tell(f"etcdtui: a store fails: {problem}", sys.stderr)
+                tell(f"etcdtui: a store is failing: {problem}", sys.stderr)
             procedure = operations.plan(BackupRequest(host, stores, second_node))
             code = run_to_end(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
             if second_node and not procedure.decided.second:
                 code = max(code, SHORT)  # no other node could take the copy
         except NotAllowed as refusal:
             print_refusal(refusal, as_json)
-        finally:  # in any case: the file must not keep the result of an earlier run
+        finally:  # always, so that the file never keeps the result of an earlier run
             if metrics.path is not None:
                 metrics.write(prometheus.text(cluster.look_at_places(PLACES), success=code == GOOD))
         return code
 
 
 def backups(config: ClusterConfig, *, as_json: bool, metrics: Path | None) -> int:
-    """Exit codes 0: the last verified backup is recent and off the cluster; 1: it is not; 3: an
-    unreachable location may have one."""
+    """Print the backups and return the exit code.
+
+    0: the last verified backup is recent and off the cluster. 1: it is not. 3: an unreachable location may
+    have such a backup.
+    """
     from etcdtui.cli.backup import backups_text as listing
     from etcdtui.cli.backup import prometheus
     from etcdtui.model.backups.locations import LocationKind
@@ -172,12 +196,17 @@ def backups(config: ClusterConfig, *, as_json: bool, metrics: Path | None) -> in
             and view.now - last.taken <= cluster.backup_locations.max_age
         )
         could_have = any(place.kind is not LocationKind.HOST for place, _ in listing.silent(view))
-        return GOOD if good else UNKNOWN if could_have else SHORT
+        if good:
+            return GOOD
+        return UNKNOWN if could_have else SHORT
 
 
 def prune(config: ClusterConfig, *, yes: bool, as_json: bool, verbose: bool = False) -> int:
-    """Exit codes 0: everything that may be removed is; 1: something may be removed, but --yes is missing; 2:
-    a removal failed, or a location with a rule could not be listed."""
+    """Remove old backups and return the exit code.
+
+    0: nothing is left to remove. 1: there are backups to remove, but --yes is missing. 2: a removal failed,
+    or a location with a retention rule could not be listed.
+    """
     from etcdtui.cli.backup import backups_text as listing
     from etcdtui.cli.runs.headless import Console, run
     from etcdtui.procedures.backup.prune_plan import PruneRequest
@@ -185,8 +214,8 @@ def prune(config: ClusterConfig, *, yes: bool, as_json: bool, verbose: bool = Fa
     from etcdtui.procedures.states import Ending
 
     if all(rule.empty for rule in _rules(config)):
-        sentence = f"{config.name} has no rule for which backups to keep, so none is removed."
-        raise ConfigError(sentence, "Set keep in clusters.toml, or give --keep.")
+        sentence = f"{config.name} has no retention rule, so no backups were removed."
+        raise ConfigError(sentence, "Set keep in clusters.toml, or pass --keep.")
     with opened(config) as (cluster, operations):
         cluster.look_at_places(PLACES)
         try:
@@ -211,8 +240,10 @@ def _rules(config: ClusterConfig) -> Iterator[Rule]:
 
 
 def _mention(operations: Operations) -> None:
-    """Remind of an interrupted run before a new one starts."""
+    """Remind the user of interrupted runs before a new one starts."""
     left = operations.interrupted(look=False)
     if left:
-        more = f" {len(left) - 1} more: {name_command('resume')}." if len(left) > 1 else ""
-        tell(f"etcdtui: {left[0].sentence} Go on: {name_command('resume', left[0].id)}{more}", sys.stderr)
+        command = name_command("resume", left[0].id)
+        tell(f"etcdtui: {left[0].sentence} To continue it, run: {command}", sys.stderr)
+    if len(left) > 1:
+        tell(f"etcdtui: To see {len(left) - 1} more, run: {name_command('resume')}", sys.stderr)

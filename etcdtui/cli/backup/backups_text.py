@@ -1,4 +1,4 @@
-"""Backups in a view as lines and JSON, and locations that could not be listed. Pure."""
+"""Formats the backups of a view, and the locations that could not be listed, as text or JSON. Pure."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def table(view: ClusterView) -> Iterator[str]:
-    """One line for each backup, newest first, then for each location that could not be listed."""
+    """Yield a line for each backup, newest first, and then for each location that could not be listed."""
     from etcdtui.model.cluster.backup_inventory import foreign_to, looked_in
     from etcdtui.ui.backups.symbols import verdict
 
@@ -22,12 +22,14 @@ def table(view: ClusterView) -> Iterator[str]:
     if not view.known_backups:
         none = f"No backup of {clean(view.name)} is known."
         if unlisted:
-            none = f"No backup of {clean(view.name)} in the places that could be listed."
+            none = f"No backup of {clean(view.name)} was found in the locations that could be listed."
         yield f"{none} {looked_in(view)}".strip()
     rows = [("TAKEN", "AGE", "SIZE", "REVISION", "VERIFIED", "WHERE")] if view.known_backups else []
     for backup in view.known_backups:
         old = backup.age(view.now)
-        ago = "?" if old is None else f"{age(old)}, old" if old > view.max_backup_age else age(old)
+        ago = "?" if old is None else age(old)
+        if old is not None and old > view.max_backup_age:
+            ago += ", old"
         revision = grouped(backup.revision) if backup.revision is not None else ""
         state, _ = verdict(backup, foreign_to(view, backup))
         where = ", ".join(clean(label, 60) for label in backup.places)
@@ -40,29 +42,29 @@ def table(view: ClusterView) -> Iterator[str]:
 
 
 def silent(view: ClusterView) -> Iterator[tuple[Location, str]]:
-    """Locations whose backups are unknown now, each with a sentence."""
+    """Yield each location whose backups are currently unknown, with a message that says why."""
     from etcdtui.model.backups.locations import Location, LocationKind
 
     readings: list[tuple[Location, Reading[Any]]] = [
         (Location(LocationKind.HOST, host.name), host.facts if host.link.problem is None else host.link)
         for host in view.hosts
     ]
-    # For hosts, that listing contains only manifests.
+    # A host's entry in the view's locations lists only manifests, so the host's facts are checked instead.
     for host in view.hosts:
         if host.link.problem is None and host.facts.value is not None and not host.facts.value.whole:
             yield (
                 Location(LocationKind.HOST, host.name),
-                f"{clean(host.name)} could not be listed: only the API leads there.",
+                f"{clean(host.name)} could not be listed: it is only reachable through the API.",
             )
     readings += [(seen.place, seen.sets) for seen in view.places if seen.place.kind is not LocationKind.HOST]
     for place, reading in readings:
         if reading.problem is not None or reading.value is None:
-            why = reading.problem.message if reading.problem else "it has not answered yet"
+            why = reading.problem.message if reading.problem else "it has not responded yet"
             yield place, f"{clean(place.label)} could not be listed: {clean(why.rstrip('.'), 1000)}."
 
 
 def as_json(view: ClusterView) -> dict[str, Any]:
-    """Sizes in bytes, times in epoch seconds."""
+    """Return the backups and locations as JSON data, with sizes in bytes and times in epoch seconds."""
     return {
         "cluster": view.name,
         "at": view.now,

@@ -18,20 +18,22 @@ if TYPE_CHECKING:
 
 
 def register(commands: Commands, shared: Shared) -> None:
-    """``etcdtui fetch``."""
+    """Add the ``fetch`` command."""
     command = commands.add_parser(
         "fetch",
         parents=[shared.where, shared.events],
-        description="To this machine: decrypted, compared with its manifest and verified again.",
-        codes="0 it is here and verified, 2 it is not",
+        description="Download a backup from a store to this machine, decrypt it, compare it with its "
+        "manifest and verify it again.",
+        examples=("etcdtui fetch 2025-03-14_020000",),
+        codes={0: "the backup is on this machine and verified", 2: "it could not be fetched or verified"},
     )
-    command.add_argument("stamp", metavar="STAMP", help="a time stamp as etcdtui backups shows it")
-    command.add_argument("--store", metavar="NAME", help="from this store instead of the best one")
+    command.add_argument("stamp", metavar="STAMP", help="the backup's time stamp, from etcdtui backups")
+    command.add_argument("--store", metavar="NAME", help="download from this store (default: the best one)")
     command.add_argument(
         "--identity",
         type=local_path,
         metavar="FILE",
-        help="decrypt with this instead of the configured age_identity",
+        help="decrypt with this file instead of the configured age_identity",
     )
     command.set_defaults(run=_run)
 
@@ -57,7 +59,7 @@ def fetch(
     as_json: bool,
     verbose: bool = False,
 ) -> int:
-    """Exit codes 0: it is here and verified; 2: it is not."""
+    """Download a backup. Return 0 if it is on this machine and verified, otherwise 2."""
     from etcdtui.model.backups.locations import HERE
     from etcdtui.procedures.backup.fetch_plan import FetchRequest
 
@@ -66,7 +68,7 @@ def fetch(
         view = cluster.look_at_places(PLACES)
         copies = [backup.copy_in(HERE) for backup in view.known_backups if backup.stamp == stamp]
         if any(copy is not None and copy.proven and not copy.encrypted for copy in copies):
-            text = f"The backup {clean(stamp, 40)} is on this machine already, and verified."
+            text = f"Backup {clean(stamp, 40)} is already on this machine and verified."
             print(json.dumps({"event": "finished", "ending": "done", "sentence": text}) if as_json else text)
             return GOOD
         try:

@@ -1,4 +1,4 @@
-"""Last verified backups in Prometheus' text format, for the textfile collector of node_exporter."""
+"""Backup and rehearsal metrics in the Prometheus text format, for node_exporter's textfile collector."""
 
 from __future__ import annotations
 
@@ -21,27 +21,30 @@ if TYPE_CHECKING:
     from etcdtui.procedures.backup.rehearsal import Rehearsed
 
 _HELP = {
-    "etcdtui_backup_last_proven_timestamp_seconds": "When the last verified backup in this place was taken.",
+    "etcdtui_backup_last_proven_timestamp_seconds": "When this location's last verified backup was taken.",
     "etcdtui_backup_last_proven_size_bytes": "Size of both files of that backup.",
-    "etcdtui_backup_last_proven_revision": "Revision of etcd in that backup.",
-    "etcdtui_backup_place_listed": "Whether this place could be listed (1) or not (0).",
-    "etcdtui_backup_last_run_timestamp_seconds": "When the backup was run that wrote this file.",
-    "etcdtui_backup_last_run_success": "Whether it ended with a verified backup in every place (1) or not "
-    "(0).",
+    "etcdtui_backup_last_proven_revision": "The etcd revision in that backup.",
+    "etcdtui_backup_place_listed": "Whether this location could be listed (1) or not (0).",
+    "etcdtui_backup_last_run_timestamp_seconds": "Time of the backup run that wrote this file.",
+    "etcdtui_backup_last_run_success": "Whether that run stored a verified backup in every location (1) or "
+    "not (0).",
 }
 
 _REHEARSED: dict[str, tuple[str, Callable[[Rehearsed], float]]] = {
-    "etcdtui_rehearsal_timestamp_seconds": ("When this snapshot was rehearsed.", lambda done: done.at),
+    "etcdtui_rehearsal_timestamp_seconds": ("When this snapshot was rehearsed.", lambda result: result.at),
     "etcdtui_rehearsal_success": (
-        "Whether it was restored as it was verified (1) or not, or could not be tried (0).",
-        lambda done: float(done.outcome.value == "ok"),
+        "Whether the restored data matched the snapshot (1), or the rehearsal failed or could not run (0).",
+        lambda result: float(result.outcome.value == "ok"),
     ),
-    "etcdtui_rehearsal_duration_seconds": ("How long that took.", lambda done: done.seconds),
+    "etcdtui_rehearsal_duration_seconds": ("How long the rehearsal took.", lambda result: result.seconds),
 }
 
 
 def text(view: ClusterView, *, success: bool | None = None) -> str:
-    """One sample for each location and metric. ``success``: result of the backup run; None without a run."""
+    """Format one sample for each location and metric.
+
+    ``success`` is the result of the backup run, or None if no backup was taken.
+    """
     samples: dict[str, list[str]] = {}
 
     def sample(metric: str, value: float, **labels: str) -> None:
@@ -61,14 +64,14 @@ def text(view: ClusterView, *, success: bool | None = None) -> str:
 
 
 def failed(cluster: str, now: float) -> str:
-    """Metrics of a backup that failed before anything was read. ``cluster`` is empty if unknown."""
+    """Format the metrics of a backup that failed before anything was read. ``cluster`` may be empty."""
     told = _run(cluster, now, success=False)
     return _lines({metric: (_HELP[metric], samples) for metric, samples in told.items()})
 
 
 def rehearsals(done: Sequence[Rehearsed]) -> str:
-    """Results of rehearsals; one that could not run counts as failed."""
-    # A series must not appear twice: of files with one name, a failed one counts.
+    """Format the results of rehearsals. A rehearsal that could not run counts as failed."""
+    # A series must not appear twice. If several files have the same name, a failure takes precedence.
     failed_last = sorted(done, key=lambda each: each.outcome.value != "ok")
     done = list({(each.cluster, each.snapshot.name): each for each in failed_last}.values())
     return _lines(
@@ -83,7 +86,7 @@ def rehearsals(done: Sequence[Rehearsed]) -> str:
 
 
 def not_rehearsed(cluster: str) -> str:
-    """Metrics of a run that ended early. ``cluster`` is empty if unknown."""
+    """Format the metrics of a rehearsal that ended early. ``cluster`` is empty if unknown."""
     metric = "etcdtui_rehearsal_success"
     return _lines({metric: (_REHEARSED[metric][0], [_sample(metric, 0, cluster=cluster, snapshot="")])})
 
@@ -100,7 +103,7 @@ def _sample(metric: str, value: float, **labels: str) -> str:
 
 
 def _lines(samples: Mapping[str, tuple[str, Sequence[str]]]) -> str:
-    """Help text and samples by metric."""
+    """Format a metrics file from the help text and the samples of each metric."""
     lines: list[str] = []
     for metric, (sentence, told) in samples.items():
         lines += [f"# HELP {metric} {sentence}", f"# TYPE {metric} gauge", *told]
@@ -108,10 +111,12 @@ def _lines(samples: Mapping[str, tuple[str, Sequence[str]]]) -> str:
 
 
 def write(path: Path, content: str) -> None:
-    """Write atomically, readable by the collector because it contains no secret. Raises LocalFault."""
+    """Write the file atomically. It holds no secrets, so it is world-readable. Raises LocalFileError."""
     with faults(f"{path} cannot be written"):
         if path.is_dir():
-            raise LocalFault(f"{path} cannot be written: it is a folder.", "Name a file in --metrics-file.")
+            raise LocalFault(
+                f"{path} cannot be written: it is a directory.", "Pass a file name to --metrics-file."
+            )
         part = path.with_name(f".{path.name}{PART}")
         part.unlink(missing_ok=True)
         fd = os.open(part, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC, 0o644)
@@ -122,8 +127,11 @@ def write(path: Path, content: str) -> None:
 
 
 class MetricsFile:
-    """Writer for an optional metrics file. ``failed`` is written if the command ends without a result, so
-    that the file does not keep an earlier one."""
+    """Writer for an optional metrics file.
+
+    ``failure_content`` is written if the command ends without a result, so that the file does not keep the
+    result of an earlier run.
+    """
 
     def __init__(self, path: Path | None, failed: str) -> None:
         self.path = path
@@ -155,7 +163,7 @@ def _places(view: ClusterView) -> Iterator[tuple[Location, bool]]:
             host.facts.problem is None and host.facts.value is not None,
         )
     for seen in view.places:
-        if seen.place.kind is not LocationKind.HOST:  # for hosts that listing contains only manifests
+        if seen.place.kind is not LocationKind.HOST:  # a host's entry lists only manifests
             yield seen.place, seen.listed
 
 
@@ -163,7 +171,7 @@ def _last(view: ClusterView, place: Location) -> Backup | None:
     for backup in view.known_backups:
         copy = backup.copy_in(place)
         if copy is None or not copy.proven or backup.dirty or backup.age(view.now) is None:
-            continue  # not reliable: it must not suppress the alarm about an older one
+            continue  # an unreliable backup must not suppress the alert
         if foreign_to(view, backup) is False:
             return backup
     return None

@@ -1,5 +1,4 @@
-"""Restores a backup into a temporary etcd on this machine without the user
-interface, for example weekly by a timer."""
+"""The rehearse command, which restores a backup into a temporary local etcd, often from a weekly timer."""
 
 from __future__ import annotations
 
@@ -30,26 +29,33 @@ if TYPE_CHECKING:
 
 RESTORED, NOT, COULD_NOT = 0, 1, 2
 LAST = "last"
-STOPPED = 130  # exit code of shells for Ctrl-C
+STOPPED = 130  # the exit code that shells use for Ctrl-C
 _CODES = {"ok": RESTORED, "failed": NOT, "not applicable": COULD_NOT}
 _SIGNS = {"ok": "✓", "failed": "✗"}
 
 
 def register(commands: Commands, shared: Shared) -> None:
-    """``etcdtui rehearse``."""
+    """Add the ``rehearse`` command."""
     command = commands.add_parser(
         "rehearse",
         parents=[shared.where, shared.json, shared.metrics],
-        description="On this machine; no cluster is touched.",
-        codes="0 restored as verified, 1 not, 2 it could not be tried",
+        description="Test a backup by restoring it into a temporary etcd on this machine and comparing the "
+        "result with the snapshot. No cluster is touched.",
+        examples=("etcdtui rehearse last",),
+        codes={
+            0: "the restored data matches the snapshot",
+            1: "the restore failed, or the data does not match",
+            2: "the rehearsal could not run",
+        },
     )
     command.add_argument(
         "what",
-        metavar="last|STAMP|FOLDER|FILE",
-        help="the newest verified one on this machine, a time stamp of etcdtui backups, a folder, a snapshot",
+        metavar="last|STAMP|DIR|FILE",
+        help="the newest verified backup on this machine, a time stamp from etcdtui backups, a directory "
+        "or a snapshot file",
     )
     command.add_argument(
-        "--etcd-dir", type=local_path, metavar="DIR", help="with the etcd and etcdutl of this folder"
+        "--etcd-dir", type=local_path, metavar="DIR", help="use the etcd and etcdutl in this directory"
     )
     command.set_defaults(run=_run)
 
@@ -65,7 +71,9 @@ def _run(options: argparse.Namespace) -> int:
 
 
 def _places(options: argparse.Namespace) -> tuple[Folders, str]:
-    """Local backup folders, and the name of the selected cluster; empty for any."""
+    """Return the local backup directories and the name of the selected cluster, which is empty if there is
+    none.
+    """
     from etcdtui.cli.backup.shared_folders import list_shared_folders
 
     folders = backup_folders(options)
@@ -85,8 +93,10 @@ def rehearse(
     *,
     as_json: bool,
 ) -> int:
-    """Exit codes 0: restored as verified; 1: not; 2: it could not run. For several
-    backups the worst counts, 1 before 2.
+    """Rehearse the backups that ``source`` names and return the exit code.
+
+    0: the restored data matches. 1: it does not. 2: the rehearsal could not run. With several backups the
+    worst result counts, and 1 is worse than 2.
 
     Raises ConfigError if there is no such backup on this machine.
     """
@@ -108,14 +118,12 @@ def rehearse(
             except Cancelled as cancelled:
                 say(f"etcdtui: {clean(cancelled.message)}", sys.stderr)
                 return STOPPED
-            # The manifest in an archive stays as it is.
+            # The manifest inside an archive is not updated.
             done.append(result if shown == path else replace(result, snapshot=shown, kept=""))
             if not as_json:
                 _print(done[-1])
     if not done:
-        raise ConfigError(
-            f"{clean(what)} holds no snapshot.", "Name a file that ends in .db, or a backup's folder."
-        )
+        raise ConfigError(f"{clean(what)} contains no snapshot.", "Specify a .db file or a backup directory.")
     if as_json:
         print(json.dumps({"rehearsals": [_as_json(each) for each in done]}, indent=2))
     metrics.write(prometheus.rehearsals(done))
@@ -126,8 +134,10 @@ def rehearse(
 def _snapshots(
     what: str, places: Callable[[], tuple[Folders, str]]
 ) -> Iterator[tuple[Path, Path, EtcdTuiError | None]]:
-    """Each snapshot, its path for people, and why it cannot be read. One from an archive exists until the
-    next is taken."""
+    """Yield each snapshot with its display path and, if it cannot be read, the error.
+
+    A snapshot that was extracted from an archive only exists until the next one is requested.
+    """
     from etcdtui.stores.search import find, open_archive
 
     for named in find(str(last(*places())) if what == LAST else what, lambda: places()[0]):
@@ -141,7 +151,10 @@ def _snapshots(
 
 
 def last(folders: Folders, cluster: str) -> Path:
-    """The newest reliable backup of ``cluster``, or of any: verified, and not taken with --force."""
+    """Return the newest snapshot that is verified and was not taken with --force.
+
+    If ``cluster`` is empty, a backup of any cluster will do.
+    """
     backups = [(*backup, folder) for folder in folders for backup in _list_reliable(folder)]
     backups.sort(key=lambda each: (each[0].taken, each[1].name), reverse=True)
     for manifest, snapshot, folder in backups:
@@ -151,10 +164,11 @@ def last(folders: Folders, cluster: str) -> Path:
         elif folder.accept(snapshot.parent):
             return snapshot
     searched = [str(folder) for folder in folders if isinstance(folder, Path)]
+    of_cluster = f" of {cluster}" if cluster else ""
+    in_directories = f", in {listed(searched)}" if searched else ""
     raise ConfigError(
-        f"There is no verified backup{f' of {cluster}' if cluster else ''} on this machine"
-        f"{f', in {listed(searched)}' if searched else ''}.",
-        f"Take one with {name_command('backup')}, or name a file.",
+        f"There is no verified backup{of_cluster} on this machine{in_directories}.",
+        f"Specify a file, or take a backup: {name_command('backup')}",
     )
 
 
@@ -175,7 +189,7 @@ def _list_reliable(folder: Path | SharedFolder) -> Iterator[tuple[Manifest, Path
 
 @contextmanager
 def _interruptible(stop: threading.Event) -> Iterator[None]:
-    """Ctrl-C and SIGTERM end it cleanly; after any other end the reaper cleans up."""
+    """Set ``stop`` on Ctrl-C, SIGTERM or SIGHUP. After any other kind of exit, the reaper cleans up."""
     ends = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
     before = {number: signal.signal(number, lambda *_: stop.set()) for number in ends}
     try:
@@ -186,7 +200,7 @@ def _interruptible(stop: threading.Event) -> Iterator[None]:
 
 
 def _tell(as_json: bool) -> Tell:
-    """Progress as one line for each task; on standard error if the result is JSON."""
+    """Return a callback that prints one line for each task, to standard error if the result is JSON."""
     last = ""
 
     def announce(what: str, done: int, total: int) -> None:

@@ -1,4 +1,4 @@
-"""Which backups in a cluster's former directories are its own, judged without a connection."""
+"""Decides, without connecting, which backups in a cluster's former directories belong to that cluster."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ from etcdtui.text import clean
 
 
 def list_shared_folders(config: ClusterConfig, saved: Inventory) -> list[SharedFolder]:
-    """The directories with backups under other names. They are compared with the members last seen."""
+    """Return the directories that hold backups under the cluster's other names.
+
+    A backup in them is accepted by comparing it with the last known members.
+    """
     members = saved.members.members if saved.members else ()
     cluster = RunningCluster(config.name, members, ClusterVersion(saved.openshift_id))
     released_directory = backups_directory(config.released_name) if config.released_name else None
@@ -34,13 +37,13 @@ def list_shared_folders(config: ClusterConfig, saved: Inventory) -> list[SharedF
             return True
         if backup.parent != released_directory:
             return False
-        # These flags have always read it, so timers go on working.
-        warning = f"{backup} is under a former name, and may not be a backup of {config.name}."
+        # These flags have always read this directory. Accept the backup so that existing timers keep working.
+        warning = f"{backup} is stored under a former name and may not be a backup of {config.name}."
         tell(f"etcdtui: {clean(warning, 4000)}", sys.stderr)
         return True
 
     directories = list(config.former_directories)
-    if config.flags_name:  # its earlier manifests have that name
+    if config.flags_name:  # its earlier manifests carry that name
         directories.append(config.backups.directory)
     return [SharedFolder(directory, accept) for directory in directories]
 

@@ -32,23 +32,25 @@ Prove = Callable[[Path, "Manifest | None"], Verified]
 
 
 def register(commands: Commands, shared: Shared) -> None:
-    """``etcdtui verify``."""
+    """Add the ``verify`` command."""
     command = commands.add_parser(
         "verify",
         parents=[shared.where, shared.json],
-        description="Of a folder or a stamp both files of each backup must be there.",
-        codes="0 good, 1 not good, 2 not known",
+        description="Check the files of a backup byte by byte, without a cluster. Given a directory or a "
+        "time stamp, also check that each backup has both of its files.",
+        examples=("etcdtui verify snapshot.db", "etcdtui verify --contents 2025-03-14_020000"),
+        codes={0: "every check passed", 1: "a check failed", 2: "the backup could not be fully checked"},
     )
     command.add_argument(
         "what",
-        metavar="FILE|FOLDER|STAMP",
-        help="a file, an archive, a folder, or a stamp of etcdtui backups",
+        metavar="FILE|DIR|STAMP",
+        help="a file, an archive, a directory, or a time stamp from etcdtui backups",
     )
     command.add_argument(
-        "--hash", action="store_true", help="also the hash that etcdctl snapshot status prints"
+        "--hash", action="store_true", help="also compute the hash that etcdctl snapshot status prints"
     )
     command.add_argument(
-        "--contents", action="store_true", help="also what is in a good snapshot: kinds, namespaces, prefixes"
+        "--contents", action="store_true", help="also list the kinds, namespaces and prefixes in the snapshot"
     )
     command.set_defaults(run=_run)
 
@@ -65,7 +67,7 @@ def _run(options: argparse.Namespace) -> int:
 
 
 def _remembered(options: argparse.Namespace) -> tuple[str, ClusterVersion]:
-    """Name and remembered cluster ID of the selected cluster; empty if none is configured."""
+    """Return the name and saved cluster ID of the selected cluster, or empty values if there is none."""
     from etcdtui.model.cluster_version import ClusterVersion
 
     try:
@@ -84,11 +86,12 @@ def verify(
     contents: bool = False,
     cluster: Callable[[], tuple[str, ClusterVersion]] | None = None,
 ) -> int:
-    """Exit codes 0: good; 1: not good; 2: unknown.
+    """Verify the backups that ``source`` names. Return 0 if they are good, 1 if not, and 2 if unknown.
 
-    ``what`` and ``folders``: as for ``find``, whose errors it raises. Each file is compared with its
-    manifest; unless a single one is named, both files of every backup must exist. ``contents``: also list the
-    contents of each intact snapshot, whatever its manifest says. ``cluster``: the expected name and ID.
+    ``source`` and ``get_directories`` are passed to the backup search, whose errors are raised. Each file is
+    compared with its manifest. Unless a single file is named, both files of every backup must exist. With
+    ``contents``, also list the contents of each intact snapshot, whatever its manifest says.
+    ``get_cluster_identity`` returns the expected cluster name and ID.
     """
     from etcdtui.stores.search import find, none_in
 
@@ -113,12 +116,14 @@ def verify(
         print(json.dumps({"good": all(outcomes), "verdict": whole, "files": files}, indent=2))
     elif len(results) > 1:
         print(whole)
-    return BAD if False in outcomes else COULD_NOT if None in outcomes else GOOD
+    if False in outcomes:
+        return BAD
+    return COULD_NOT if None in outcomes else GOOD
 
 
 @contextmanager
 def show_progress(words: Callable[[int, int], str], path: Path) -> Iterator[Callable[[int, int], None]]:
-    """Progress line on a terminal, which is overwritten and finally removed."""
+    """Yield a callback that updates a progress line on the terminal, and erase the line afterwards."""
     ticker, printed_at = Ticker(sys.stderr), 0.0
 
     def progress(done: int, total: int) -> None:
@@ -134,13 +139,14 @@ def show_progress(words: Callable[[int, int], str], path: Path) -> Iterator[Call
 
 
 def _verified(named: Found, alone: bool, prove: Prove) -> Iterator[Verified]:
-    """Results for the files of ``named``. ``alone``: the user named this very file."""
+    """Yield a result for each file of ``match``. ``named_explicitly`` means that the user named this file."""
     from etcdtui.etcd.snapshot.bbolt import Damaged
     from etcdtui.stores.search import open_archive
 
     try:
         with open_archive(named) as inside:
-            # An archive without a backup may be a renamed second file; in a folder it is something else.
+            # An archive that holds no backup may be a renamed resources file, if the user named it. If it was
+            # only found in a directory, it is unrelated.
             for found in inside or ([named] if alone else []):
                 if found.refusal:
                     yield Verified(found.shown / found.file, None, str(found.refusal))
@@ -151,7 +157,7 @@ def _verified(named: Found, alone: bool, prove: Prove) -> Iterator[Verified]:
 
 
 def _of_backup(found: Found, prove: Prove) -> Iterator[Verified]:
-    """Results for both files of a backup, or for the named one."""
+    """Yield the results for both files of a backup, or only for the file that was named."""
     from etcdtui.procedures.backup.manifests import read
 
     manifest, trouble, backup = None, None, found.backup
@@ -160,16 +166,16 @@ def _of_backup(found: Found, prove: Prove) -> Iterator[Verified]:
     except EtcdTuiError as error:
         assert found.manifest is not None
         trouble = Verified(
-            found.shown / found.manifest.name, None, f"Nothing could be compared with it: {error}"
+            found.shown / found.manifest.name, None, f"The manifest could not be used: {error}"
         )
     files = {"snapshot": found.snapshot}
     if backup is not None and not found.file:
-        files["second file"] = found.folder / backup.resources.name if backup.resources else None
+        files["resources file"] = found.folder / backup.resources.name if backup.resources else None
     for kind, path in files.items():
         if path is not None:
             yield replace(_add_encryption(prove(path, manifest), found), path=found.shown / path.name)
         elif backup is not None:
-            lacking = f"The {kind} of {backup.stamp} is not there: half of a backup restores nothing."
+            lacking = f"The {kind} of {backup.stamp} is missing. A restore needs both files."
             yield Verified(found.shown, False, lacking)
     if trouble is not None:
         yield trouble
@@ -205,18 +211,18 @@ def _proven(path: Path, manifest: Manifest | None, etcd_hash: bool) -> Verified:
 
 
 def _compared(each: Verified, name: str, present: ClusterVersion) -> Verified:
-    """Check whether it belongs to the given cluster, by the ID in the snapshot."""
+    """Check by the cluster ID in the snapshot whether it belongs to the given cluster."""
     assert each.facts is not None
     if not present.cluster_id:
         return each
     if not each.facts.openshift.other_than(present):
         return replace(each, foreign=False)
-    said = f"It is of ANOTHER cluster than {clean(name)} ({present.cluster_id}): never restore it there."
+    said = f"It belongs to ANOTHER cluster, not {clean(name)} ({present.cluster_id}). Never restore it there."
     return replace(each, foreign=True, verdict=f"{each.verdict} {said}")
 
 
 def _has_reliable_keys(each: Verified) -> bool:
-    """Whether it is a snapshot without damage, whatever its manifest says."""
+    """Return whether the file is an undamaged snapshot, whatever its manifest says."""
     from etcdtui.model.backups.manifest_check import NAME
     from etcdtui.model.backups.verification import Outcome
 
@@ -225,7 +231,7 @@ def _has_reliable_keys(each: Verified) -> bool:
 
 
 def _add_encryption(each: Verified, found: Found) -> Verified:
-    """If values are encrypted: with which keys, and whether the backup has them."""
+    """If values are encrypted, report which keys they use and whether the backup contains those keys."""
     if not (each.facts and each.facts.may_be_encrypted and _has_reliable_keys(each)):
         return each
     from etcdtui.openshift.objects.encrypted_values import count_encrypted, judge_encryption
@@ -248,7 +254,7 @@ def _add_encryption(each: Verified, found: Found) -> Verified:
 
 
 def _looked_into(each: Verified) -> Verified:
-    """Add the contents."""
+    """Add a summary of the snapshot's contents to the result."""
     from etcdtui.procedures.backup.inspect import summary_of
 
     if not _has_reliable_keys(each):
@@ -259,5 +265,5 @@ def _looked_into(each: Verified) -> Verified:
         ) as progress:
             return replace(each, contents=summary_of(each.path, progress))
     except EtcdTuiError as error:
-        verdict = f"{each.verdict} What is in it could not be told: {error}"
+        verdict = f"{each.verdict} Its contents could not be listed: {error}"
         return replace(each, good=None if each.good else each.good, verdict=verdict)

@@ -1,4 +1,4 @@
-"""Results of verified files, and the contents of a snapshot, as lines and JSON. Pure."""
+"""Formats verification results and the contents of a snapshot as text or JSON. Pure."""
 
 from __future__ import annotations
 
@@ -28,11 +28,11 @@ class Verified:
     facts: SnapshotFacts | None = None
     kind: FileKind | None = None
     contents: Summary | None = None
-    foreign: bool | None = None  # whether it belongs to another than the selected cluster; None if unknown
+    foreign: bool | None = None  # True if it is not from the selected cluster; None if unknown
 
 
 def lines(each: Verified) -> Iterator[str]:
-    """Readable text; the verdict comes last."""
+    """Yield the result as lines of text, with the verdict last."""
     yield clean(str(each.path), 4000)
     for check in each.checks:
         yield f"  {_SIGNS.get(check.outcome.value, '·')} {check.name}: {clean(check.sentence, 2000)}"
@@ -41,28 +41,28 @@ def lines(each: Verified) -> Iterator[str]:
     for title, sentence in each.facts.sentences if each.facts else ():
         yield f"  · {title}: {clean(sentence, 2000)}"
     if each.contents is not None:
-        yield "  · what is in it"
+        yield "  · contents"
         for line in contents_lines(each.contents):
             yield f"      {line}"
     yield f"  {clean(each.verdict, 2000)}"
 
 
 def sum_up(results: Sequence[Verified]) -> str:
-    """The verdict on all files: the worst one counts."""
+    """Return the overall verdict, which is that of the worst file."""
     total = counted(len(results), "file")
     for title, some in (
         ("NOT good", [each for each in results if each.good is False]),
-        ("Not known", [each for each in results if each.good is None]),
-        ("Intact, but of ANOTHER cluster", [each for each in results if each.foreign]),
+        ("Unknown", [each for each in results if each.good is None]),
+        ("Intact, but from ANOTHER cluster", [each for each in results if each.foreign]),
     ):
         if some:
             where = some[0].path.parent if some[0].checks else some[0].path
-            return clean(f"{title}: {len(some)} of {total}; in {where}: {some[0].verdict}", 4000)
+            return clean(f"{title}: {len(some)} of {total}. In {where}: {some[0].verdict}", 4000)
     return f"Good: {total}, every check passed."
 
 
 def as_json(each: Verified, *, contents: bool) -> dict[str, Any]:
-    """``contents``: whether they were requested."""
+    """Return the result as JSON data. ``contents`` says whether the contents were requested."""
     asked = {"contents": contents_json(each.contents) if each.contents else None} if contents else {}
     return {
         "file": str(each.path),
@@ -86,7 +86,7 @@ def as_json(each: Verified, *, contents: bool) -> dict[str, Any]:
 
 
 def _facts(facts: SnapshotFacts) -> dict[str, Any]:
-    """All facts of the snapshot; IDs and hash in hex, as in etcdctl."""
+    """Return all facts about the snapshot as JSON data, with IDs and the hash in hex, as in etcdctl."""
 
     def ids(members: Iterable[int]) -> list[str]:
         return [f"{one:x}" for one in members]
@@ -117,8 +117,10 @@ def _facts(facts: SnapshotFacts) -> dict[str, Any]:
 
 
 def contents_lines(summary: Summary) -> Iterator[str]:
-    """As in the details of a backup in the user interface; numbers come
-    first, so that no name is truncated."""
+    """Yield the contents as the dashboard's backup details show them.
+
+    The numbers come first so that no name has to be truncated.
+    """
     from etcdtui.model.backups.contents import NUMBERS, shortened
 
     for title, words in summary.sentences:
@@ -131,7 +133,7 @@ def contents_lines(summary: Summary) -> Iterator[str]:
 
 
 def contents_json(summary: Summary) -> dict[str, Any]:
-    """Complete lists, largest first; sizes in bytes."""
+    """Return the complete lists as JSON data, largest entries first, with sizes in bytes."""
     return {
         "keys": summary.keys,
         "size": summary.size,

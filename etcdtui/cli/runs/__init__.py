@@ -1,1 +1,1 @@
-"""A procedure on the command line: its plan, its questions and its progress as lines."""
+"""Runs a procedure on the command line: prints its plan and progress, and answers its questions."""

@@ -1,11 +1,11 @@
-"""Runs a procedure without the user interface: events as lines or JSON, questions answered by fixed rules.
+"""Runs a procedure without the dashboard, printing events as text or JSON and answering questions by rule.
 
-With ``--yes`` confirmations are given, except those that require typing a name or are reserved for the user
-interface. Otherwise the answer is no, if the procedure can continue without the step. A failed step is
-skipped if possible; otherwise the run ends. The run does not depend on its output being read.
+``--yes`` confirms every step except those that need a typed name or are reserved for the dashboard. Otherwise
+the answer is no, if the procedure can continue without the step. A failed step is skipped if possible, and
+ends the run if not. The run does not depend on anyone reading its output.
 
-Procedures that need a user's decisions (a restore, the replacement of a member) are only followed: running
-jobs and checks continue, and the first question or failure ends the run, even with ``--yes``.
+Procedures that need a user's decisions, such as a restore or a member replacement, are only watched: running
+jobs and checks continue, but the first question or failure ends the run, even with ``--yes``.
 """
 
 from __future__ import annotations
@@ -28,8 +28,8 @@ from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
 from etcdtui.terminal_output import say
 
-SKIPPED = "it failed, and this run asks no questions"
-CLEAN_UP = 60.0  # most seconds after the result for deleting debug pods
+SKIPPED = "it failed, and this run is not interactive"
+CLEAN_UP = 60.0  # seconds to wait after the result for debug pods to be deleted
 
 
 class Running(Protocol):
@@ -62,7 +62,7 @@ class Console:
     skipped: list[str] = field(default_factory=list)  # keys of skipped steps
     declined: list[str] = field(default_factory=list)  # those that were declined
     needless: list[str] = field(default_factory=list)  # those that had nothing to do
-    _asked: bool = False  # a question that only a user can answer
+    _asked: bool = False  # set when only a user can answer a question
 
     def __post_init__(self) -> None:
         self._lines = RunLines(self.procedure, self.out, verbose=self.verbose)
@@ -70,12 +70,12 @@ class Console:
             self._lines.show_warnings()
 
     def __call__(self, event: Event) -> None:
-        """Called from the engine's thread."""
+        """Print an event and act on it. This is called from the engine's thread."""
         if isinstance(event, Finished) and self._asked:
             # A run that was cancelled cannot be continued.
             restarts = self.procedure.kind == "defragment" and event.ending is Ending.CANCELLED
             then = "type :defrag in the dashboard" if restarts else "continue there"
-            advice = f"Only a person decides that: start {name_command()}, and {then}."
+            advice = f"This needs your decision. Start {name_command()} and {then}."
             event = replace(event, sentence=f"{event.sentence} {advice}")
         try:
             self._tell(event)
@@ -104,10 +104,11 @@ class Console:
 
     @contextmanager
     def interruptible(self) -> Iterator[Sequence[int]]:
-        """Ctrl-C and SIGTERM cancel the run; a second one only detaches from it. Yields the signals so far.
+        """Cancel the run on Ctrl-C or SIGTERM, and detach from it on a second signal.
 
-        If the procedure is only followed, the first one detaches: a script that would leave the cluster half
-        changed must not be ended without a question.
+        Yields the list of signals received so far. If the procedure is only watched, the first signal
+        detaches, because a script that would leave the cluster half changed must not be stopped without
+        confirmation.
         """
         asked: list[int] = []
 
@@ -115,7 +116,10 @@ class Console:
             if self.engine is None:
                 return
             asked.append(number)
-            self.engine.cancel() if len(asked) == 1 and not self._followed else self.engine.leave()
+            if len(asked) == 1 and not self._followed:
+                self.engine.cancel()
+            else:
+                self.engine.leave()
 
         before = {number: signal.signal(number, stop) for number in (signal.SIGINT, signal.SIGTERM)}
         try:
@@ -126,7 +130,7 @@ class Console:
 
     @property
     def _followed(self) -> bool:
-        """Whether no question is answered here."""
+        """Whether the procedure needs a user's decisions, so that no question is answered here."""
         return get_kind(self.procedure.kind).attended
 
     def _answer(self, asked: StepChanged) -> UserAnswer:
@@ -168,7 +172,10 @@ class Console:
 
 
 def run(console: Console, begin: Callable[[Procedure, Callable[[Event], None]], Running]) -> Finished:
-    """Start the procedure and wait for its end; unless it was interrupted, also for its debug pods to go."""
+    """Start the procedure and wait for it to finish.
+
+    Unless a signal was received, also wait for its debug pods to be deleted.
+    """
     begun = threading.Event()
 
     def emit(event: Event) -> None:

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def show(procedure: Procedure, *, as_json: bool) -> None:
-    """Print to standard output; as JSON it is one event ``plan``."""
+    """Print the plan to standard output, as text or as a single JSON ``plan`` event."""
     if as_json:
         print(json.dumps(as_event(procedure)))
         return

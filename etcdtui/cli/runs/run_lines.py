@@ -1,7 +1,7 @@
-"""The events of a run as lines.
+"""Prints the events of a run as lines of text.
 
-A terminal gets one short line a step, and one that is overwritten for the step under way. Pipes and
-``--verbose`` get every sentence. Warnings, failures and gates are in both.
+A terminal gets one short line per step, plus a line for the current step that is updated in place. Pipes and
+``--verbose`` get every message. Warnings, failures and gates are always printed.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from etcdtui.procedures.states import StepState
 from etcdtui.terminal_output import Ticker, draw_bar, is_terminal, shorten
 from etcdtui.text import age, clean, clean_lines, size
 
-_WORDS = {StepState.WAITING: "asks"}
+_WORDS = {StepState.WAITING: "confirm"}
 
 
 class RunLines:
@@ -25,11 +25,11 @@ class RunLines:
         self._procedure, self._ticker, self._verbose = procedure, Ticker(out), verbose
         self._last: StepChanged | None = None
         self._terminal = is_terminal(out)
-        # In a restore or a replacement, a step that is done often says what it could not check.
+        # In a restore or a replacement, a finished step often reports what it could not check.
         self._brief = self._terminal and not verbose and not get_kind(procedure.kind).attended
 
     def show_warnings(self) -> None:
-        """Those of the plan, which ``--yes`` skips."""
+        """Print the plan's warnings, which the user would otherwise miss with ``--yes``."""
         cautions = [words for label, words in self._procedure.summary if label in ("Warning", "Caution")]
         for warning in filter(None, (self._procedure.warning, *cautions)):
             self._say("warning", warning)
@@ -53,7 +53,7 @@ class RunLines:
                     self._say("next", words)
 
     def _conclude(self, sentence: str) -> str:
-        """Without the failure that stands right above it."""
+        """Replace the text of a failure that was just printed with a reference to it."""
         last = self._last
         if self._brief and last and last.state is StepState.FAILED and last.sentence:
             return sentence.replace(last.sentence, "See the failure above.")
@@ -71,7 +71,8 @@ class RunLines:
             self._ticker.over(_label(word, title))
         elif self._brief and state is StepState.DONE:
             self._show_briefly(word, title, event)
-        elif state is StepState.DONE and step is self._procedure.steps[-1]:  # its sentence is the result
+        # its message is printed as the result
+        elif state is StepState.DONE and step is self._procedure.steps[-1]:
             self._say(word, title)
         else:
             self._say(word, f"{title}: {event.sentence}" if event.sentence else title)
@@ -84,12 +85,15 @@ class RunLines:
             self._say("warning", event.warning)
 
     def _show_gate(self, step: Step, event: StepChanged) -> None:
-        commands = [(one.host, one.command) for one in step.by_hand]
+        commands = [(manual_command.host, manual_command.command) for manual_command in step.by_hand]
         if event.gate is not None:
             for label, words in event.gate.facts:
                 self._say("", f"{label}: {words}")
             confirmed = list_confirmed_steps(self._procedure, step)
-            commands += [(one.host, shlex.join(one.argv) or event.gate.command) for one in confirmed]
+            commands += [
+                (confirmed_step.host, shlex.join(confirmed_step.argv) or event.gate.command)
+                for confirmed_step in confirmed
+            ]
         for host, command in commands:
             for line in clean_lines(f"{host or 'here'}: {command}", 20_000) if command else ():
                 self._ticker.stay(_label("", line), whole=True)

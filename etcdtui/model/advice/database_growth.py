@@ -1,4 +1,4 @@
-"""Growth of the database, from the sizes of backed-up snapshots and its present size. Pure."""
+"""Estimates database growth from the sizes of the backed-up snapshots and the current size. Pure."""
 
 from __future__ import annotations
 
@@ -13,20 +13,23 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.identity_key import IdentityKey
 
 DAY = 86400.0
-WINDOW = 30 * DAY  # seconds of history that the growth rate is computed from
-NEWEST = 200  # the newest backups that are evaluated
+WINDOW = 30 * DAY  # history that the growth rate is computed from
+NEWEST = 200  # counted from the newest
 
 
 @dataclass(frozen=True, slots=True)
 class Growth:
-    """``points``: pairs of epoch seconds and bytes, oldest first; the last is the present size."""
+    """The size of the database over time.
+
+    ``points`` are pairs of epoch seconds and bytes, oldest first. The last one is the current size.
+    """
 
     points: tuple[tuple[float, int], ...]
     quota: int
 
     @property
     def per_day(self) -> float:
-        """Growth in bytes a day since the last defragmentation; 0 with less than a day of data."""
+        """The growth since the last defragmentation, or 0 with less than a day of data."""
         grown = growing(self.points)
         return grown.rate * DAY if grown.seconds >= DAY else 0.0
 
@@ -38,7 +41,7 @@ class Growth:
 
 
 def growth(view: ClusterView, size: int, quota: int) -> Growth:
-    """Growth of a database that has ``size`` bytes now."""
+    """Estimate the growth of a database that currently has ``size`` bytes."""
     known = _snapshots(IdentityKey(view.known_backups), identity_of(view))
     points = [(taken, found) for taken, found in known if 0 < view.now - taken <= WINDOW]
     return Growth((*points, (view.now, size)), quota)
@@ -48,7 +51,7 @@ def growth(view: ClusterView, size: int, quota: int) -> Growth:
 def _snapshots(
     backups: IdentityKey[tuple[Backup, ...]], identity: RunningCluster
 ) -> tuple[tuple[float, int], ...]:
-    """Time and size of each snapshot, oldest first. Cached for each listing of backups."""
+    """Return the time and size of each snapshot, oldest first. The result is cached per listing."""
     found = []
     for backup in backups.value[:NEWEST]:
         told = backup.manifest

@@ -1,7 +1,7 @@
-"""Whether a member may be taken down now, judged by the state of all the others. Pure.
+"""Decides from the state of all other members whether a member can be taken down now. Pure.
 
-Unknown counts as no: only recent readings can allow it. The exception is a cluster without a configured API:
-what only the API could tell is reported as unknown and does not forbid it.
+Unknown counts as no, so only recent readings can allow it. The exception is a cluster without a configured
+API: what only the API could show is reported as unknown, but does not block.
 """
 
 from __future__ import annotations
@@ -33,15 +33,18 @@ from etcdtui.model.write_keys import WriteKey
 from etcdtui.refusals import Refusal
 from etcdtui.text import age, clean, counted, grouped, listed
 
-FRESH_PLACE = 900.0  # seconds for which the listing of a backup location off the cluster counts as current
+FRESH_PLACE = 900.0  # how long the listing of an off-cluster location counts as current
 OPERATOR_SILENCE_SECONDS = 180.0  # its lease lasts 137 s
-REBOOTING = "machine-config"  # the operator that reboots hosts itself, one after another
+REBOOTING = "machine-config"  # this operator reboots hosts, one at a time
 
 
 @dataclass(frozen=True, slots=True)
 class MaintenanceVerdict:
-    """``sentence``: the verdict in one line. ``reasons``: all reasons for and against. ``rest``: the quorum
-    while the member is down."""
+    """Whether a member can be taken down.
+
+    ``message`` is the verdict in one line, ``reasons`` has all reasons for and against, and
+    ``remaining_quorum`` is the quorum while the member is down.
+    """
 
     allowed: bool
     sentence: str
@@ -49,41 +52,45 @@ class MaintenanceVerdict:
     rest: Quorum | None = None
 
     def of(self, weight: Weight) -> tuple[str, ...]:
-        """Sentences of all reasons of one weight."""
+        """Return the messages of all reasons that have this weight."""
         return tuple(reason.sentence for reason in self.reasons if reason.weight is weight)
 
 
 def may_take_down(view: ClusterView, member_id: int, *, leadership_moves: bool = False) -> MaintenanceVerdict:
-    """Whether this member may be down for a while now, for example for a reboot or a repair.
-    ``leadership_moves``: the leadership moves to another member first."""
+    """Check whether this member can be down for a while now, for example for a reboot or a repair.
+
+    ``leadership_moves`` means that leadership is moved to another member first.
+    """
     health = judge(view)
     row = health.member(member_id)
     if row is None:
-        sentence = f"Do not take {member_id:x} down: the member list has no such member."
+        sentence = f"Do not take {member_id:x} down: it is not in the member list."
         return MaintenanceVerdict(False, sentence, (Reason(Weight.NO, sentence),))
     name = row.member.label
     if row.state in AWAY or row.state is MemberState.UNSTARTED:
         sentence = f"{describe_trouble(view, row)}. Take no other node down until it is healthy."
         return MaintenanceVerdict(False, sentence, (_refuse_for(view, health, row),))
     case = _Case(view, health, row, leadership_moves)
-    # Where something else manages etcd, the other rules do not hold.
+    # If etcd is managed externally, the other rules do not apply.
     reasons = tuple(_keeper(case)) or tuple(reason for rule in _RULES for reason in rule(case))
     allowed = all(reason.weight is not Weight.NO for reason in reasons)
     answer = MaintenanceVerdict(allowed, "", reasons, case.rest)
     if not allowed:
         return replace(answer, sentence=f"Do not take {name} down: {_first(answer.of(Weight.NO))}")
     minded = answer.of(Weight.WARNING)
-    return replace(answer, sentence=f"{name} can go down now.{f' Note: {_first(minded)}' if minded else ''}")
+    note = f" Note: {_first(minded)}" if minded else ""
+    return replace(answer, sentence=f"{name} can go down now.{note}")
 
 
 def safe_to_take_one_down(view: ClusterView, *, done: Collection[int] = ()) -> MaintenanceVerdict:
-    """Whether any one voter may go down now, and which. Members in ``done`` are skipped."""
+    """Check whether any single voter can go down now, and which. Members in ``done`` are skipped."""
     health = judge(view)
     rows = [r for r in health.members if not r.member.learner and r.member.id not in done]
     if not rows:
         sentence = "All members are done." if health.members else "No member is known."
         return MaintenanceVerdict(False, sentence, (Reason(Weight.NO, sentence),))
-    rows.sort(key=lambda row: row.well)  # a member that is down explains best why no other may go
+    # Unhealthy members come first, because they best explain why no other member can go down.
+    rows.sort(key=lambda row: row.well)
     answers = [may_take_down(view, row.member.id) for row in rows]
     reasons = tuple(Reason(_weight(answer), answer.sentence) for answer in answers)
     may = [(row, answer) for row, answer in zip(rows, answers, strict=True) if answer.allowed]
@@ -104,7 +111,7 @@ def safe_to_take_one_down(view: ClusterView, *, done: Collection[int] = ()) -> M
 
 
 def _together(barred: Sequence[tuple[MemberHealth, MaintenanceVerdict]]) -> Iterator[str]:
-    """Reasons against these members; members with the same reasons share one sentence."""
+    """Yield why these members must stay up. Members with the same reasons share one message."""
     alike: dict[tuple[str, ...], list[tuple[MemberHealth, MaintenanceVerdict]]] = {}
     for row, answer in barred:
         alike.setdefault(answer.of(Weight.NO), []).append((row, answer))
@@ -121,22 +128,21 @@ def _weight(answer: MaintenanceVerdict) -> Weight:
 
 
 def _shared(answers: Sequence[MaintenanceVerdict], weight: Weight) -> tuple[str, ...]:
-    """Reasons of one weight that all answers share."""
+    """Return the messages of this weight that all verdicts have in common."""
     each = [answer.of(weight) for answer in answers]
     return tuple(sentence for sentence in each[0] if all(sentence in told for told in each))
 
 
 def _first(sentences: Sequence[str]) -> str:
-    """The first sentence, to follow a colon, with the number of further ones."""
+    """Return the first message, adapted to follow a colon, and the number of further messages."""
     word, _, rest = sentences[0].partition(" ")
     lowered = f"{word.lower()} {rest}" if word in _OPENINGS else sentences[0]
     more = len(sentences) - 1
     return f"{lowered} ({counted(more, 'more reason')}.)" if more else lowered
 
 
-_OPENINGS = frozenset(
-    {"A", "An", "How", "It", "No", "Other", "Quorum", "Rollouts", "Running", "The"}
-)  # first words that are lower-cased after a colon; others may be names
+# Only these opening words are lower-cased after a colon, because others may be names.
+_OPENINGS = frozenset({"A", "An", "How", "It", "No", "Other", "Quorum", "Rollouts", "Running", "The"})
 
 
 # -- one function for each rule
@@ -161,7 +167,7 @@ class _Case:
 
     @property
     def rest(self) -> Quorum:
-        """The quorum while the member is away."""
+        """The quorum while the member is down."""
         members = [row.member for row in self.health.members]
         return quorum_of(members, [row.member.id for row in self.others if row.votes and row.current])
 
@@ -187,7 +193,7 @@ def _quorum(case: _Case) -> Iterator[Reason]:
     elif case.row.member.learner:
         yield ok(f"{case.name} is a learner: the quorum does not change.")
     else:
-        yield ok(f"Quorum is kept: {without}, {rest.needed} needed; {spare(rest)}.")
+        yield ok(f"Quorum holds: {without}, {rest.needed} needed; {spare(rest)}.")
 
 
 def _itself(case: _Case) -> Iterator[Reason]:
@@ -213,18 +219,18 @@ def _the_others(case: _Case) -> Iterator[Reason]:
             yield no(f"The lag of {name} is unknown.", Refusal.STALE_DATA)
         elif row.lag > LAGGING:
             yield no(
-                f"{name} is {grouped(row.lag)} entries behind: wait until it has caught up.",
+                f"{name} is {grouped(row.lag)} entries behind. Wait until it has caught up.",
                 Refusal.MEMBER_UNHEALTHY,
             )
         elif row.state is MemberState.SLOW:
-            yield warn(f"{name} is slow, and gets more load while {case.name} is down.")
+            yield warn(f"{name} is slow and will get more load while {case.name} is down.")
         else:
             good.append(f"{name} ({counted(row.lag, 'entry', 'entries')} behind)")
     if good:
         yield ok(f"{listed(good)} {'is' if len(good) == 1 else 'are'} healthy.")
     for row in case.health.members:
         if row.member.learner and row.member.id != case.row.member.id:
-            changing = warn(f"{row.member.label} is a learner: the members are being changed.")
+            changing = warn(f"{row.member.label} is a learner, so a membership change is in progress.")
             yield changing if row.member.started else _refuse_for(case.view, case.health, row)
 
 
@@ -232,7 +238,7 @@ def _leadership(case: _Case) -> Iterator[Reason]:
     named = {row.status.leader_id for row in case.health.members if row.current and row.status} - {0}
     leader = case.health.leader
     if len(named) > 1:
-        yield no("The members report different leaders: wait for the election.", Refusal.NO_LEADER)
+        yield no("The members report different leaders. Wait for the election.", Refusal.NO_LEADER)
     elif leader is None:
         yield no("The leader is unknown.", Refusal.NO_LEADER)
     elif not case.others:
@@ -244,7 +250,7 @@ def _leadership(case: _Case) -> Iterator[Reason]:
     else:
         to = heir(case.view, case.row.member.id)
         key = WriteKey.LEADERSHIP.shown(case.view.read_only)
-        offer = f": move the leadership to {to.member.label} first ({key})" if to else ""
+        offer = f". Move leadership to {to.member.label} first ({key})" if to else ""
         yield warn(f"{case.name} is the leader{offer}.")
 
 
@@ -252,7 +258,9 @@ def _alarms(case: _Case) -> Iterator[Reason]:
     statuses = [row.status for row in case.health.members if row.current and row.status]
     kinds = {kind for status in statuses for kind in status.alarms}
     if kinds:
-        yield no(f"Alarm {listed(sorted(kinds))} is active: clear it first, see the findings.", Refusal.ALARM)
+        yield no(
+            f"The {listed(sorted(kinds))} alarm is active. Clear it first (see the findings).", Refusal.ALARM
+        )
     else:
         yield ok("No alarm is active.")
 
@@ -266,7 +274,7 @@ def _platform(case: _Case) -> Iterator[Reason]:
         problem = view.api.problem
         reason = f": {clean(problem.message).rstrip('.')}" if problem else ""
         how = (
-            "has not answered yet"
+            "has not responded yet"
             if problem is None and view.api.at is None
             else f"is not responding{reason}"
         )
@@ -294,7 +302,7 @@ def _operator_state(view: ClusterView, facts: ApiFacts) -> Iterator[Reason]:
     silence = view.now - facts.lease_renewed if facts.lease_renewed is not None else 0.0
     if silence > OPERATOR_SILENCE_SECONDS:  # only a warning: two clocks are compared
         yield warn(
-            f"The etcd operator last renewed its lease {age(silence)} ago: its status may be outdated."
+            f"The etcd operator last renewed its lease {age(silence)} ago, so its status may be outdated."
         )
 
 
@@ -306,18 +314,18 @@ def _rollouts(view: ClusterView, facts: ApiFacts) -> Iterator[Reason]:
     if barring:
         word = "operator is" if len(barring) == 1 else "operators are"
         yield no(
-            f"The {listed(barring)} {word} rolling out: wait until it has finished.", Refusal.ROLLOUT_RUNNING
+            f"The {listed(barring)} {word} rolling out. Wait until the rollout ends.", Refusal.ROLLOUT_RUNNING
         )
     if missing:
         yield no(f"The rollout state of {listed(missing)} could not be read from the API.", Refusal.NO_API)
     if facts.updating:
         to = clean(facts.version, 40)
-        yield warn(f"OpenShift is being updated to {to}: operators restart etcd and reboot nodes.")
+        yield warn(f"OpenShift is being updated to {to}, so operators will restart etcd and reboot nodes.")
     rest = [clean(name, 60) for name in rolling if name not in barring]
     if rest:
         yield warn(f"Other operators are rolling out: {listed(rest[:4])}.")
     if not barring and is_revision_due(view, facts.revision_voters):
-        yield no("A rollout of etcd is still to come: wait until it has finished.", Refusal.ROLLOUT_RUNNING)
+        yield no("An etcd rollout is pending. Wait until it has finished.", Refusal.ROLLOUT_RUNNING)
     elif not barring and not missing:
         yield ok("No rollout is running.")
 
@@ -328,8 +336,11 @@ def _nodes(case: _Case, facts: ApiFacts) -> Iterator[Reason]:
     for node in facts.nodes:
         if not node.ready:
             good = False
-            said = f"The node {clean(node.name, 100)} is not Ready"
-            yield warn(f"{said} already.") if node.name == mine else no(f"{said}.", Refusal.NODE_NOT_READY)
+            node_state = f"The node {clean(node.name, 100)} is not Ready"
+            if node.name == mine:
+                yield warn(f"{node_state} already.")
+            else:
+                yield no(f"{node_state}.", Refusal.NODE_NOT_READY)
     for row in case.health.members:
         name = row.member.name
         if not row.member.started:
@@ -341,9 +352,12 @@ def _nodes(case: _Case, facts: ApiFacts) -> Iterator[Reason]:
         if not pod_ready(facts, name):
             good = False
             pod = facts.pod_on(name)
-            said = f"{pod.ready}/{pod.containers} ready" if pod else "not known"
-            word = f"The etcd pod on {row.member.label} is {said}"
-            yield warn(f"{word} already.") if name == mine and pod else no(f"{word}.", Refusal.NODE_NOT_READY)
+            readiness = f"{pod.ready}/{pod.containers} ready" if pod else "not known"
+            pod_state = f"The etcd pod on {row.member.label} is {readiness}"
+            if name == mine and pod:
+                yield warn(f"{pod_state} already.")
+            else:
+                yield no(f"{pod_state}.", Refusal.NODE_NOT_READY)
     bare = sorted(set(known) - {row.member.name for row in case.health.members})
     if bare:
         yield warn(f"No etcd member runs on {listed([clean(name, 100) for name in bare])}.")
@@ -359,7 +373,7 @@ def _backup(case: _Case) -> Iterator[Reason]:
         p for p in view.places if not p.place.on_cluster and p.sets.current(view.now, FRESH_PLACE) is None
     ]
     blind = f" {listed([p.place.label for p in dark])} cannot be listed now." if dark else ""
-    first = f"take one first ({WriteKey.BACKUP.shown(view.read_only)})"
+    first = f"Take one first ({WriteKey.BACKUP.shown(view.read_only)})"
     if seen:
         old, last = min(seen, key=lambda aged: aged[0])
         where = f"{age(old)} old ({listed(_labels(view, last))})"
@@ -368,25 +382,25 @@ def _backup(case: _Case) -> Iterator[Reason]:
         else:
             limit = f"the limit is {age(view.max_backup_age)}"
             yield no(
-                f"The last verified backup off the cluster is {where}, {limit}: {first}.{blind}",
+                f"The last verified backup off the cluster is {where}, but {limit}. {first}.{blind}",
                 Refusal.NO_BACKUP,
             )
         return
     last_one = last_proven(view)
-    only = f" The last one is on {listed(last_one.places)} only." if last_one else ""
-    ahead = next((f" The one of {b.stamp} is dated in the future." for b in off), "")
+    only = f" The last one is only on {listed(last_one.places)}." if last_one else ""
+    ahead = next((f" Backup {b.stamp} is dated in the future." for b in off), "")
     only += ahead if all(b.age(view.now) is None for b in off) else ""
-    yield no(f"No verified backup off the cluster: {first}.{only}{blind}", Refusal.NO_BACKUP)
+    yield no(f"No verified backup is stored off the cluster. {first}.{only}{blind}", Refusal.NO_BACKUP)
 
 
 def _labels(view: ClusterView, backup: Backup) -> list[str]:
-    """Locations off the cluster that hold a verified copy and were listed recently."""
+    """Return the off-cluster locations that hold a verified copy and were listed recently."""
     now = {p.place for p in view.places if p.sets.current(view.now, FRESH_PLACE) is not None}
     return [c.place.label for c in backup.copies if c.proven and not c.place.on_cluster and c.place in now]
 
 
 def _changes(case: _Case) -> Iterator[Reason]:
-    """Running or interrupted procedures that change the cluster, by their locks on the hosts."""
+    """Check the locks on the hosts for running or interrupted procedures that change the cluster."""
     locks: dict[str, Lock] = {}
     for host in case.view.hosts:
         facts = host.facts.current(case.view.now, FRESH_HOST)
@@ -395,13 +409,13 @@ def _changes(case: _Case) -> Iterator[Reason]:
             locks[lock.run] = min(locks.get(lock.run, lock), lock, key=lambda one: one.silent)
     for lock in locks.values():
         if lock.over or lock.stale:
-            yield warn(f"An interrupted procedure: {lock.sentence}")
+            yield warn(f"A procedure was interrupted: {lock.sentence}")
         else:
-            yield no(f"A procedure is running: {lock.sentence} Wait until it has ended.", Refusal.BUSY)
+            yield no(f"A procedure is running: {lock.sentence} Wait until it has finished.", Refusal.BUSY)
 
 
 def _work(case: _Case) -> Iterator[Reason]:
-    """Running backups, and other jobs on the member's host."""
+    """Check for running backups on any host, and for other jobs on the member's host."""
     view = case.view
     busy = {host for host, _ in view.writing}
     own, all_seen = case.row.host, True
@@ -412,19 +426,23 @@ def _work(case: _Case) -> Iterator[Reason]:
             busy.add(host.name)
         elif jobs and own is not None and host.name == own.name:
             yield no(
-                f"A job of etcdtui runs on {host.name} ({clean(jobs[0], 100)}): wait for it.", Refusal.BUSY
+                f"An etcdtui job is running on {host.name} ({clean(jobs[0], 100)}). Wait for it to finish.",
+                Refusal.BUSY,
             )
         if facts is None and (own is None or host.name != own.name):
             all_seen = False
-            yield warn(f"Running backups on {host.name} are unknown: it is unreachable.")
+            yield warn(f"{host.name} is unreachable, so it was not checked for running backups.")
     hidden = [h.name for h in view.hosts if h.facts.value is not None and not h.facts.value.whole]
     if hidden:
         all_seen = False
-        yield warn(f"Running backups on {listed(hidden)} are unknown: only the API leads there.")
+        yield warn(f"Running backups cannot be detected on {listed(hidden)}: only API access is available.")
     if busy:
-        yield no(f"A backup is running on {listed(sorted(busy))}: wait for it.", Refusal.BUSY)
+        yield no(f"A backup is running on {listed(sorted(busy))}. Wait for it to finish.", Refusal.BUSY)
     if own is None or own.facts.current(view.now, FRESH_HOST) is None:
-        yield no(f"Running backups on {case.name} are unknown: its host is unreachable.", Refusal.STALE_DATA)
+        yield no(
+            f"The host of {case.name} is unreachable, so it was not checked for running backups.",
+            Refusal.STALE_DATA,
+        )
     elif all_seen and not busy:
         yield ok("No backup is running.")
 

@@ -1,6 +1,6 @@
-"""The next step for an unhealthy member, from its diagnosis. Every command names this one. Pure.
+"""Chooses the next step for an unhealthy member from its diagnosis. All commands suggest this step. Pure.
 
-A repair may have to wait for that of another member. Where two wait for each other, one is done by hand.
+A repair may have to wait for that of another member. If two wait for each other, one must be done manually.
 """
 
 from __future__ import annotations
@@ -19,36 +19,40 @@ from etcdtui.model.write_keys import WriteKey, advise_repair
 from etcdtui.way_on import WayKind, WayOn
 
 NEW_CERTIFICATE = (
-    "Make a certificate with the cluster's own authority, and put it where the manifest names it."
+    "Issue a certificate from the cluster's own CA, and put it at the path that the manifest specifies."
 )
-STOP_FIRST = "Stop its etcd before you replace it: move etcd-pod.yaml out of /etc/kubernetes/manifests."
+STOP_FIRST = "Before you replace it, stop its etcd by moving etcd-pod.yaml out of /etc/kubernetes/manifests."
 
 _PASSING = frozenset({Cause.ASKING, Cause.STARTING, Cause.UNLISTED, Cause.CATCHING_UP, Cause.DEFRAGMENTING})
-_RENEWED = frozenset({Cause.EXPIRED, Cause.UNTRUSTED, Cause.MISNAMED, Cause.EXPIRES})  # by the etcd operator
+# The etcd operator renews these certificates.
+_RENEWED = frozenset({Cause.EXPIRED, Cause.UNTRUSTED, Cause.MISNAMED, Cause.EXPIRES})
 _LEAVES = (Advice.REPLACE, Advice.REMOVE)
 
 
 def advise_member(view: ClusterView, health: ClusterHealth, row: MemberHealth) -> WayOn:
-    """A step that can be taken in the present state of the whole cluster."""
+    """Return a step for this member that can be taken in the current state of the whole cluster."""
     way = _advise_in_order(view, health, row, ()) or WayOn(
-        WayKind.BY_HAND, "Repair it on its host, by the log in its diagnosis.", row.member.id
+        WayKind.BY_HAND, "Repair it on its host, using the log in its diagnosis.", row.member.id
     )
     first = health.member(way.member_id or row.member.id)
     if first is None or first.member == row.member or health.level is Level.NO_QUORUM:
         return way
-    subject = f"The alarm {NOSPACE}" if is_only_full(first) else first.member.label
-    return replace(way, sentence=f"{subject} comes first. {way.sentence}")
+    subject = f"the {NOSPACE} alarm" if is_only_full(first) else first.member.label
+    return replace(way, sentence=f"Deal with {subject} first. {way.sentence}")
 
 
 def describe_trouble(view: ClusterView, row: MemberHealth) -> str:
-    """Its cause, or its state until that is known; without a full stop."""
+    """Describe the cause of the member's problem, or its state until that is known, without a full stop."""
     seen = get_diagnosis(view, row.member.id)
     return seen.trouble if seen else f"{row.member.label} {in_words(row.state)}"
 
 
 def list_full(view: ClusterView, health: ClusterHealth, *, by_operator: bool) -> list[MemberHealth]:
-    """Members whose alarm NOSPACE blocks a procedure: nothing can be written to the API then, neither for the
-    etcd operator nor to make a debug pod."""
+    """Return the members whose NOSPACE alarm blocks a procedure.
+
+    During the alarm nothing can be written to the API, neither for the etcd operator nor to create a debug
+    pod.
+    """
     operated = by_operator and view.api.value is not None and view.api.value.etcd_operator
     writes = operated or any(host.reach is not Reach.SSH for host in view.hosts)
     return [row for row in health.members if writes and is_only_full(row)]
@@ -57,12 +61,15 @@ def list_full(view: ClusterView, health: ClusterHealth, *, by_operator: bool) ->
 def _advise_in_order(
     view: ClusterView, health: ClusterHealth, row: MemberHealth, waiting: tuple[int, ...]
 ) -> WayOn | None:
-    """``waiting``: the members that wait for this one. None if it waits for them in turn."""
+    """Return the step for this member, or for a member that must be fixed before it.
+
+    ``waiting`` holds the members that wait for this one. Return None if it in turn waits for them.
+    """
     seen = get_diagnosis(view, row.member.id)
     if seen is None:
         return _advise_diagnosis(row)
     if health.level is not Level.NO_QUORUM and _is_called_corrupt(health, row):
-        step = f"Stop its etcd, disarm the alarm CORRUPT, then replace it: {name_page('replace')}"
+        step = f"Stop its etcd, disarm the CORRUPT alarm, then replace it. See {name_page('replace')}"
         return WayOn(WayKind.BY_HAND, step, row.member.id)
     earlier = _list_earlier(view, health, row, seen)
     if not earlier:
@@ -73,13 +80,16 @@ def _advise_in_order(
         ):
             return way
     if seen.cause is Cause.QUOTA:
-        step = f"Free space by hand on the members that run: {name_page('maintenance')}"
+        step = f"Free space manually on the running members. See {name_page('maintenance')}"
         return WayOn(WayKind.BY_HAND, step, row.member.id)
     return WayOn(WayKind.BY_HAND, NEW_CERTIFICATE, row.member.id) if seen.cause in _RENEWED else None
 
 
 def _is_called_corrupt(health: ClusterHealth, row: MemberHealth) -> bool:
-    """Then it must not be started, and the alarm refuses the writes that its replacement needs."""
+    """Return whether a CORRUPT alarm names this member.
+
+    Such a member must not be started, and the alarm rejects the writes that its replacement needs.
+    """
     statuses = (one.status for one in health.members if one.current and one.status)
     return any(row.member.id in status.corrupt_members for status in statuses)
 
@@ -87,17 +97,17 @@ def _is_called_corrupt(health: ClusterHealth, row: MemberHealth) -> bool:
 def _list_earlier(
     view: ClusterView, health: ClusterHealth, row: MemberHealth, seen: Examination
 ) -> list[MemberHealth]:
-    """The members whose trouble must end before this one's can."""
+    """Return the members whose problems must be fixed before this member's can be."""
     others = [one for one in health.members if one.member != row.member and not one.well]
     failed = [one for one in others if not one.votes and not one.member.learner]
-    if seen.cause in _RENEWED:  # that restarts every member
+    if seen.cause in _RENEWED:  # a renewal restarts every member
         return others
-    if seen.cause is Cause.QUOTA:  # a defragmentation pauses each
+    if seen.cause is Cause.QUOTA:  # a defragmentation pauses every member
         return [one for one in others if not is_only_full(one)]
     if health.level is Level.NO_QUORUM:
         return []
     if seen.repairable:
-        # It may still vote.
+        # A hung member may still be voting.
         needed = seen.cause is Cause.HUNG and not health.quorum.present
         return (failed if needed else []) or list_full(view, health, by_operator=False)
     if seen.advice not in _LEAVES or row.current:
@@ -122,26 +132,30 @@ def _advise_alone(view: ClusterView, health: ClusterHealth, row: MemberHealth, s
         return task
     if row.current:
         return replace(task, sentence=f"{step} {STOP_FIRST}")
-    mark = pick(f"{WriteKey.MARK.key} on its row, then", f"{WriteKey.MARK.command} and")
-    key = name_page("replace") if view.read_only else f"{mark} {WriteKey.REPLACE_MARKED}"
-    return WayOn(WayKind.REPLACE, f"{seen.step}: {key}", member)
+    if view.read_only:
+        instruction = f"See {name_page('replace')}"
+    else:
+        instruction = pick(
+            f"Press {WriteKey.MARK.key} on its row, then run {WriteKey.REPLACE_MARKED}.",
+            f"Run {WriteKey.MARK.command} and {WriteKey.REPLACE_MARKED}.",
+        )
+    return WayOn(WayKind.REPLACE, f"{seen.step}. {instruction}", member)
 
 
 def _advise_without_quorum(view: ClusterView, health: ClusterHealth, row: MemberHealth) -> WayOn | None:
-    """None if the quorum depends on whether this member can be repaired."""
+    """Return the step to regain quorum, or None if that depends on whether this member can be repaired."""
     recovery, found = advise_recovery(view, health), assess_return(view, health)
     if recovery.kind is not WayKind.DIAGNOSE:
         return recovery
     if found.prospect > Prospect.WAITS:
-        return (
-            None if found.prospect is Prospect.DOUBTFUL and row in found.select(found.prospect) else recovery
-        )
-    # Enough members run: one has a trouble of its own, or they cannot reach each other.
+        depends_on_member = found.prospect is Prospect.DOUBTFUL and row in found.select(found.prospect)
+        return None if depends_on_member else recovery
+    # Enough members are running, so either one has a problem of its own or they cannot reach each other.
     for other in found.select(Prospect.ANSWERS, Prospect.WAITS):
         seen = get_diagnosis(view, other.member.id)
         if seen is None or not (seen.cause is Cause.NO_QUORUM or seen.advice in _LEAVES):
             return _advise_diagnosis(other)
-    return WayOn(WayKind.BY_HAND, "Enough members run: check port 2380 between their hosts, both ways.")
+    return WayOn(WayKind.BY_HAND, "Enough members are running. Check port 2380 between them, both ways.")
 
 
 def _advise_diagnosis(row: MemberHealth) -> WayOn:

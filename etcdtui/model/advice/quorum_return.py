@@ -1,5 +1,7 @@
-"""How a lost quorum can return, by the diagnosis of each member. Findings, repairs and the restore all ask
-here. Pure."""
+"""Works out from each member's diagnosis how a lost quorum can be regained. Pure.
+
+The findings, the repairs and the restore all rely on this module.
+"""
 
 from __future__ import annotations
 
@@ -14,16 +16,16 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import DIES_OF_DATA, Cause
 from etcdtui.model.diagnosis.report import get_diagnosis
 from etcdtui.model.hints import ReadKey, name_diagnosis, pick
-from etcdtui.model.write_keys import WriteKey, name_repair
+from etcdtui.model.write_keys import WriteKey, advise_repair, name_repair
 from etcdtui.text import listed
 from etcdtui.way_on import WayKind, WayOn
 
 
 class Prospect(IntEnum):
-    """What it takes for a member to vote again, the least first."""
+    """How likely a member is to vote again, best first."""
 
     ANSWERS = 0
-    WAITS = 1  # started without a quorum, etcd does not respond until its peers come
+    WAITS = 1  # when started without quorum, etcd is silent until its peers join
     STOPPED = 2  # with its data intact
     DOUBTFUL = 3  # its data may be intact
     AWAY = 4  # its host may come back
@@ -40,29 +42,32 @@ _BY_CAUSE = {
 
 @dataclass(frozen=True, slots=True)
 class QuorumReturn:
-    """``voters``: the best prospect first. ``needed``: the size of a quorum."""
+    """The prospect of each voter, best first, and the number of votes that a quorum needs."""
 
     voters: tuple[tuple[Prospect, MemberHealth], ...]
     needed: int
 
     @property
     def prospect(self) -> Prospect:
-        """That of the last member that a quorum needs."""
+        """The prospect of the last member that a quorum needs."""
         return self.voters[self.needed - 1][0]
 
     def select(self, *prospects: Prospect) -> list[MemberHealth]:
         return [row for prospect, row in self.voters if prospect in prospects]
 
     def count_missing(self, prospect: Prospect) -> int:
-        """Votes that are missing if all members with a better prospect return."""
+        """Return how many votes are still missing if all members with a better prospect come back."""
         return self.needed - sum(one < prospect for one, _ in self.voters)
 
 
 def assess_return(
     view: ClusterView, health: ClusterHealth, ranked: Sequence[Survivor] | None = None
 ) -> QuorumReturn:
-    """``ranked``: the data found on the hosts, newest first. Without it, data counts as intact unless a
-    diagnosis says otherwise."""
+    """Assess the prospect of each voter.
+
+    ``ranked`` is the data that was found on the hosts, newest first. Without it, a member's data counts as
+    intact unless a diagnosis says otherwise.
+    """
     data = {one.name: one for one in ranked or ()}
     place = {name: number for number, name in enumerate(data)}
     voters = [
@@ -70,19 +75,21 @@ def assess_return(
         for row in health.members
         if not row.member.learner
     ]
-    voters.sort(key=lambda one: (one[0], not is_startable(view, one[1]), place.get(one[1].member.label, 0)))
+    voters.sort(
+        key=lambda voter: (voter[0], not is_startable(view, voter[1]), place.get(voter[1].member.label, 0))
+    )
     return QuorumReturn(tuple(voters), health.quorum.needed)
 
 
 def _judge_voter(view: ClusterView, row: MemberHealth, data: Survivor | None, *, surveyed: bool) -> Prospect:
     intact = data is not None and data.usable
-    # One that is down has ended since its data was read.
+    # A member that is down now has stopped since its data was read.
     if row.runs or (intact and data is not None and data.running and row.state is not MemberState.DOWN):
         return Prospect.ANSWERS
     seen = get_diagnosis(view, row.member.id)
     by_cause = _BY_CAUSE.get(seen.cause) if seen else None
     link = row.host.link if row.host else None
-    # A host that was not heard yet may be off, unless it refused a connection.
+    # A host that has not responded yet may be off, unless it refused a connection.
     reached = link is not None and not link.problem and (link.at is not None or row.state is MemberState.DOWN)
     if by_cause is Prospect.LOST or (by_cause is Prospect.AWAY and not intact):
         return by_cause
@@ -96,43 +103,49 @@ def _judge_voter(view: ClusterView, row: MemberHealth, data: Survivor | None, *,
 
 
 def is_startable(view: ClusterView, row: MemberHealth) -> bool:
-    """Whether etcdtui can start this member, as far as is known."""
+    """Return whether etcdtui can start this member, as far as is known."""
     seen = get_diagnosis(view, row.member.id)
     return seen.repairable if seen else row.state is MemberState.DOWN
 
 
 def advise_recovery(view: ClusterView, health: ClusterHealth) -> WayOn:
-    """How to get the quorum back. A restore comes last: it loses everything written since the backup."""
+    """Return how to regain quorum. A restore is the last resort, because it loses all writes since the
+    backup.
+    """
     other = keeper(view)
     if other is not None and other.recovery:
         return WayOn(WayKind.BY_HAND, other.recovery)
     found = assess_return(view, health)
-    restore = WriteKey.RESTORE.shown(view.read_only)
+    restore_step = WriteKey.RESTORE.to("restore", view.read_only)
     if found.prospect is Prospect.LOST:
-        return WayOn(WayKind.RESTORE, f"Too few members can return. Restore: {restore}")
+        return WayOn(WayKind.RESTORE, f"Too few members can come back. {restore_step}")
+    fallback = pick(
+        f"Otherwise, {restore_step[:1].lower()}{restore_step[1:]}",
+        f"Otherwise, restore from a backup: {WriteKey.RESTORE.shown(view.read_only)}",
+    )
     if found.prospect <= Prospect.WAITS:
         first = found.select(Prospect.WAITS) or found.select(Prospect.ANSWERS)
-        step = pick("enter on each member: diagnose it", f"See why: {ReadKey.DIAGNOSE}")
-        return WayOn(WayKind.DIAGNOSE, f"{step}. Else restore: {restore}", first[0].member.id)
+        step = pick("Press Enter on each member to diagnose it.", f"Find the cause with {ReadKey.DIAGNOSE}.")
+        return WayOn(WayKind.DIAGNOSE, f"{step} {fallback}", first[0].member.id)
     rows = [row for prospect, row in found.voters if Prospect.STOPPED <= prospect <= found.prospect]
     missing = found.count_missing(Prospect.STOPPED)
     startable = [row for row in rows if is_startable(view, row)]
     where = "its row" if missing == 1 else "each row"
     if found.prospect is Prospect.AWAY:
-        kind, step = WayKind.BY_HAND, f"Bring back {name_some(rows, missing)} (no data loss)"
+        kind, step = WayKind.BY_HAND, f"Bring back {name_some(rows, missing)} (no data loss)."
     elif found.prospect is Prospect.STOPPED and len(startable) >= missing:
-        key = name_repair(where, view.read_only)
-        kind, step = (
-            WayKind.REPAIR,
-            f"Start etcd on {name_some(startable, missing)}: {key} (no data loss)",
+        kind, names = WayKind.REPAIR, name_some(startable, missing)
+        step = pick(
+            advise_repair("start etcd (no data loss)", view.read_only, "NODE", row=names),
+            f"Start etcd on {names}: {name_repair(where, view.read_only)} (no data loss).",
         )
     else:
-        kind, step = WayKind.DIAGNOSE, f"Repair etcd on {name_some(rows, missing)}: {name_diagnosis(where)}"
-    return WayOn(kind, f"{step}. Else restore: {restore}", rows[0].member.id)
+        kind, step = WayKind.DIAGNOSE, f"Repair etcd on {name_some(rows, missing)} ({name_diagnosis(where)})."
+    return WayOn(kind, f"{step} {fallback}", rows[0].member.id)
 
 
 def name_some(rows: Sequence[MemberHealth], count: int) -> str:
-    """For example: a or b; 2 of a, b and c."""
+    """Format a choice of ``count`` members, such as "a or b" or "2 of a, b and c"."""
     names = [row.member.label for row in rows]
     if len(names) <= count:
         return listed(names)

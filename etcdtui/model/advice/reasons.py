@@ -1,4 +1,4 @@
-"""Reasons for and against a decision, a sentence each. Pure."""
+"""Reasons for and against a decision, each with a message. Pure."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from etcdtui.way_on import WayOn
 
 
 class Weight(StrEnum):
-    """Weight of a reason: a warning does not forbid, a single NO does."""
+    """The weight of a reason. A warning does not forbid the action, but a single blocker does."""
 
     OK = "ok"
     WARNING = "warning"
@@ -21,7 +21,7 @@ class Weight(StrEnum):
 class Reason:
     weight: Weight
     sentence: str
-    code: Refusal | None = None  # of a NO
+    code: Refusal | None = None  # only set for a blocker
     way: WayOn | None = None
 
 

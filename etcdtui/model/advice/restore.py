@@ -1,4 +1,4 @@
-"""Whether a restore is needed, the alternatives, and the data each backup would lose. Pure."""
+"""Decides whether a restore is needed, what the alternatives are, and what each backup would lose. Pure."""
 
 from __future__ import annotations
 
@@ -34,7 +34,8 @@ class Need(StrEnum):
 
     NO = "NO"
     YES = "YES"
-    ONLY_IF = "ONLY IF"  # unreachable hosts decide, and only the user can know whether they return
+    # It depends on unreachable hosts, and only the user knows whether they will come back
+    ONLY_IF = "ONLY IF"
     UNKNOWN = "NOT KNOWN"
 
 
@@ -49,9 +50,9 @@ class AlternativeKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Alternative:
-    """An alternative as an instruction, with its reason.
+    """An alternative to a restore: an instruction and its reason.
 
-    ``kind`` is None if no action of etcdtui does it. ``member_id``: the affected member.
+    ``kind`` is None if etcdtui has no action for it. ``member_id`` is the affected member.
     """
 
     title: str
@@ -65,14 +66,17 @@ class Alternative:
 
 
 def offer_recovery() -> Alternative:
-    reason = f"Nothing else changes: {name_command('recover BACKUP -n NAMESPACE')}"
+    reason = f"It changes nothing else. Run: {name_command('recover BACKUP -n NAMESPACE')}"
     return Alternative("If something was deleted, recover only that", reason, AlternativeKind.RECOVER)
 
 
 @dataclass(frozen=True, slots=True)
 class Advice:
-    """``reason`` explains ``need``. ``facts``: labelled lines about etcd, API and SSH. ``survivors`` and
-    ``backups``: sentences about ``ranked`` and ``gaps``."""
+    """Whether a restore is needed, with the evidence and the alternatives.
+
+    ``reason`` explains ``need``. ``facts`` are labelled lines about etcd, the API and SSH.
+    ``survivor_descriptions`` and ``backup_descriptions`` correspond to ``ranked_survivors`` and ``gaps``.
+    """
 
     need: Need
     reason: str
@@ -90,7 +94,11 @@ class Advice:
 
     @property
     def recommends_restore(self) -> bool:
-        """Also if hosts may return: the plan has the user confirm that each of them stays off."""
+        """Whether to recommend a restore.
+
+        This includes hosts that may come back, because the plan has the user confirm that each of them stays
+        off.
+        """
         return self.need in (Need.YES, Need.ONLY_IF)
 
     @property
@@ -104,9 +112,10 @@ def advise(
     backups: Sequence[Backup],
     quorum_hosts: frozenset[str] | None = None,
 ) -> Advice:
-    """Advice from the cluster state, the data found on hosts, and the backups of all locations.
+    """Derive the advice from the cluster state, the data found on the hosts, and the backups in all
+    locations.
 
-    ``quorum_hosts``: hosts that have quorum-restore.sh; None if unknown.
+    ``quorum_hosts`` are the hosts that have quorum-restore.sh, or None if that is unknown.
     """
     health = judge(view)
     ranked = rank(survivors)
@@ -114,7 +123,7 @@ def advise(
     gaps = tuple(gap(b, newest, foreign=foreign_to(view, b), now=view.now) for b in backups)
     need, reason, ways = _answer(view, health, ranked, gaps)
     lost = health.level is Level.NO_QUORUM and not keeper(view)
-    sound = best(one for one in ranked if not one.cannot_start)
+    sound = best(candidate for candidate in ranked if not candidate.cannot_start)
     if lost and sound is not None and (quorum_hosts is None or quorum_hosts):
         ways = (*ways, _quorum_restore(sound, quorum_hosts))
     answers = health.level in ANSWERING
@@ -123,7 +132,7 @@ def advise(
         reason,
         _facts(view, health),
         ways,
-        # Members of a working cluster differ only by when they were queried: nothing would be lost.
+        # Members of a working cluster only differ because they were queried at different times.
         survivors=tuple(data_of(s, None if answers and s.running else newest, view.now) for s in ranked),
         backups=tuple(one.sentence for one in gaps) or ("No backup is known.",),
         ranked=ranked,
@@ -152,7 +161,7 @@ def _answer(
     unwell = [row for row in health.members if not row.well and not row.member.learner]
     ways = [_advise_repair(view, health, row) for row in unwell if not is_only_full(row)]
     if full := [row for row in unwell if is_only_full(row)]:
-        how = advise_repair(f"end the alarm {NOSPACE}", view.read_only, full[0].member.label)
+        how = advise_repair(f"clear the {NOSPACE} alarm", view.read_only, full[0].member.label)
         ways.append(Alternative("Free space in the database", how))
     if any(one.comparable for one in gaps):
         ways.append(offer_recovery())
@@ -160,7 +169,7 @@ def _answer(
 
 
 def _would_lose(view: ClusterView, gaps: Sequence[Gap]) -> str:
-    """Loss of the most recent usable backup."""
+    """Describe what restoring the most recent usable backup would lose."""
     ours = [one for one in gaps if one.comparable]
     if not ours:
         return f"No backup of this cluster is known. {looked_in(view)}".strip()
@@ -173,18 +182,21 @@ def _advise_repair(view: ClusterView, health: ClusterHealth, row: MemberHealth) 
     kind = advise_member(view, health, row).kind
     why = f"{seen.trouble}." if seen else f"It {in_words(row.state)}."
     if seen is None or kind is WayKind.REPLACE:
-        verb = "Remove" if surplus(view, row.member) else "Replace" if seen else "Repair or replace"
+        verb = "Replace" if seen else "Repair or replace"
+        if surplus(view, row.member):
+            verb = "Remove"
         return Alternative(f"{verb} {name}", why, AlternativeKind.REPLACE, row.member.id)
-    return Alternative(f"{'Wait for' if kind is WayKind.WAIT else 'Repair'} {name}", why, *_open([row]))
+    verb = "Wait for" if kind is WayKind.WAIT else "Repair"
+    return Alternative(f"{verb} {name}", why, *_open([row]))
 
 
 # -- without a quorum
 
 
 def _without_quorum(view: ClusterView, found: QuorumReturn) -> _Answer:
-    returns = "Quorum can return without a restore, and no data is lost."
+    returns = "Quorum can be regained without a restore or data loss."
     if found.prospect is Prospect.LOST:
-        return Need.YES, "Too few members have their data for a quorum.", ()
+        return Need.YES, "Too few members still have their data to form a quorum.", ()
     if found.prospect <= Prospect.WAITS:
         return Need.NO, returns, (_find_cause(found),)
     stopped = found.select(Prospect.STOPPED)[: found.count_missing(Prospect.STOPPED)]
@@ -195,7 +207,7 @@ def _without_quorum(view: ClusterView, found: QuorumReturn) -> _Answer:
     missing_votes = found.count_missing(Prospect.DOUBTFUL)
     names = name_some(rows, missing_votes)
     if found.prospect is Prospect.AWAY:
-        back = Alternative(f"Bring back {names}, if you can", "Quorum returns, and no data is lost.")
+        back = Alternative(f"Bring back {names}, if you can", "That regains quorum without data loss.")
         fatal_losses = len(rows) - missing_votes + 1
         condition = f"{name_some(rows, fatal_losses)} {'is' if fatal_losses == 1 else 'are'} gone for good."
         return Need.ONLY_IF, condition, (back, *starts)
@@ -203,34 +215,36 @@ def _without_quorum(view: ClusterView, found: QuorumReturn) -> _Answer:
     seen = get_diagnosis(view, rows[0].member.id)
     if seen is not None and not seen.repairable:
         return Need.UNKNOWN, f"{seen.trouble}. Its data may be intact.", (look, *starts)
-    return Need.UNKNOWN, f"The data of {names} could not be read: it may be intact.", (look, *starts)
+    return Need.UNKNOWN, f"The data of {names} could not be read, but may be intact.", (look, *starts)
 
 
 def _find_cause(found: QuorumReturn) -> Alternative:
-    """Advice for members that run, enough for a quorum, but have none."""
+    """Return the advice for when enough members are running but they still have no quorum."""
     waiting = found.select(Prospect.WAITS)
     rows = waiting or found.select(Prospect.ANSWERS)
     one = len(rows) == 1
+    subject = "It is" if one else "They are"
     if waiting:
-        why = f"{'It runs and does' if one else 'They run and do'} not respond."
+        why = f"{subject} running but not responding."
     else:
-        why = f"{'It runs' if one else 'They run'} without a leader: check the network between the members."
+        why = f"{subject} running without a leader. Check the network between the members."
     return Alternative(f"Find the cause on {_labels(rows)}", why, *_open(rows))
 
 
 def _start(view: ClusterView, found: QuorumReturn, rows: Sequence[MemberHealth]) -> Alternative:
-    """Advice to start members, no more than the quorum needs."""
+    """Return the advice to start members, but no more than the quorum needs."""
     start = all(row.state is MemberState.DOWN and is_startable(view, row) for row in rows)
     others = found.select(Prospect.ANSWERS, Prospect.WAITS)
-    waits = f"{_labels(others)} {'waits' if len(others) == 1 else 'wait'}"
+    waits = f"{_labels(others)} {'is' if len(others) == 1 else 'are'} waiting"
     them = "it" if len(rows) == 1 else "them"
     whole = found.prospect is Prospect.STOPPED
-    with_them = f" {waits} for {them}: then quorum returns." if others and whole else ""
+    with_them = f" {waits} for {them} to regain quorum." if others and whole else ""
     title = f"{'Start' if start else 'Repair'} etcd on {_labels(rows)}"
     return Alternative(title, f"The data is intact.{with_them}", *_open(rows))
 
 
 def _open(rows: Sequence[MemberHealth]) -> tuple[AlternativeKind, int]:
+    """Return the kind and member ID of an alternative that opens the first member's diagnosis."""
     return AlternativeKind.START, rows[0].member.id
 
 
@@ -239,11 +253,11 @@ def _labels(rows: Sequence[MemberHealth]) -> str:
 
 
 def _quorum_restore(newest: Survivor, hosts: frozenset[str] | None) -> Alternative:
-    """Alternative that needs no backup. ``hosts`` is not empty."""
+    """Return the alternative that needs no backup. ``hosts`` must not be empty."""
     if hosts is None or newest.host in hosts:
         reason = f"It keeps all data of {newest.name}."
     else:
-        reason = f"{newest.host} has no quorum-restore.sh, {listed(sorted(hosts))} has."
+        reason = f"quorum-restore.sh is on {listed(sorted(hosts))}, but not on {newest.host}."
     return Alternative(f"Quorum restore from {newest.name}", reason, AlternativeKind.QUORUM)
 
 
@@ -251,14 +265,15 @@ def _quorum_restore(newest: Survivor, hosts: frozenset[str] | None) -> Alternati
 
 
 def needs_ssh(view: ClusterView) -> str:
-    """Instruction to set up SSH on responding hosts that only the API reaches; empty if none.
+    """Return an instruction to set up SSH on hosts that respond only through the API, or "" if there are
+    none.
 
-    A host that does not respond at all is confirmed to be off instead.
+    For a host that does not respond at all, the user confirms that it is off instead.
     """
     hosts = [h.name for h in view.hosts if h.reach is not Reach.SSH and h.link.problem is None and h.link.at]
-    return (
-        f"A restore needs SSH, for the API is down meanwhile: set it up for {listed(hosts)}." if hosts else ""
-    )
+    if not hosts:
+        return ""
+    return f"A restore needs SSH because it takes the API down. Set up SSH for {listed(hosts)}."
 
 
 def _facts(view: ClusterView, health: ClusterHealth) -> tuple[tuple[str, str], ...]:
@@ -266,11 +281,11 @@ def _facts(view: ClusterView, health: ClusterHealth) -> tuple[tuple[str, str], .
     if not view.api_configured:
         api = "not configured"
     elif facts is not None and view.api.problem is None:
-        api = "answers"
+        api = "responding"
     elif health.level is Level.NO_QUORUM:
-        api = "does not answer: it needs etcd"
+        api = "not responding, because it needs etcd"
     else:
-        api = f"does not answer: {view.api.problem.message}" if view.api.problem else "does not answer"
+        api = f"not responding: {view.api.problem.message}" if view.api.problem else "not responding"
     said = [("etcd", health.sentence), ("API", api)]
     silent = [host.name for host in view.hosts if host.link.problem is not None]
     if silent:

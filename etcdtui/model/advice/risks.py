@@ -1,4 +1,4 @@
-"""Risks that the user may accept by typing. The quorum's arithmetic is never overridden. Pure."""
+"""Risks that the user can accept by typing a phrase. The quorum check can never be overridden. Pure."""
 
 from __future__ import annotations
 
@@ -12,24 +12,26 @@ from etcdtui.text import clean
 
 @dataclass(frozen=True, slots=True)
 class Acceptance:
-    """A risk, and the phrase that accepts it. ``key`` is the code of the refusal that it overrides; those of
-    a restore are older than the codes."""
+    """A risk, and the phrase that accepts it.
+
+    ``key`` is the code of the refusal that it overrides. The keys of a restore's risks predate those codes.
+    """
 
     key: str
     title: str
     sentence: str
     phrase: str
-    node: str = ""  # where several nodes may have this risk
+    node: str = ""  # set if several nodes can have this risk
 
 
 def list_disturbances(view: ClusterView, node: str = "") -> tuple[Acceptance, ...]:
-    """What may restart the member on ``node``, or any member, and may never end."""
+    """Return the operations that may restart the member on ``node``, or any member, and may never end."""
     facts = view.api.current(view.now, FRESH_API)
     if facts is None:
         return ()
     busy = [one for one in facts.nodes if (one.update or one.deleting) and node in ("", one.name)]
     risks = tuple(map(_describe_node, busy))
-    progressing = any(one.name == "etcd" and one.progressing for one in facts.operators)
+    progressing = any(operator.name == "etcd" and operator.progressing for operator in facts.operators)
     if node or not (progressing or facts.nodes_behind):
         return risks
     sentence = "The etcd operator is rolling out a change, and may restart a member."
@@ -50,5 +52,7 @@ def _describe_node(node: NodeFacts) -> Acceptance:
 
 
 def describe_defect(cluster: str, defect: str) -> Acceptance:
-    """``defect``: sentences on what a defragmentation can do to the running version."""
+    """Return the risk for a known defect. ``defect`` says what a defragmentation can do to the running
+    version.
+    """
     return Acceptance(Refusal.VERSION_DEFECT, "Accept the risk of this version", defect, cluster)

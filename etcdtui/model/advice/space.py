@@ -1,4 +1,4 @@
-"""What compaction and defragmentation gain, and what must be deleted where that is too little. Pure."""
+"""Estimates what compaction and defragmentation reclaim, and what to delete if that is not enough. Pure."""
 
 from __future__ import annotations
 
@@ -11,17 +11,20 @@ from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.space import Group, Space
 from etcdtui.text import clean, counted, size
 
-MARGIN = 0.9  # of the quota; above this, the alarm would soon return
-MOST = 3  # groups that are named
-LARGE = 0.05  # of the live data; deleting a smaller group would only do harm
-_PLATFORM = ("openshift", "kube-", "default")  # beginnings of namespaces that the cluster itself needs
+MARGIN = 0.9  # above this share of the quota, the alarm would soon return
+MOST = 3
+LARGE = 0.05  # share of the live data; deleting a smaller group would only do harm
+_PLATFORM = ("openshift", "kube-", "default")  # the cluster itself needs these
 _OC_NAMES = {"controllers": "replicationcontrollers", "accesstokens.oauth": "oauthaccesstokens"}
 
 
 @dataclass(frozen=True, slots=True)
 class Deletion:
-    """A group that takes much of the quota. ``command`` only lists it where deleting all of it could break
-    the cluster or a workload, and is empty where no command selects just these keys."""
+    """A group of keys that takes up much of the quota.
+
+    ``command`` deletes the group, or only lists it if deleting all of it could break the cluster or a
+    workload. It is empty if no command selects exactly these keys.
+    """
 
     group: Group
     command: str
@@ -32,18 +35,20 @@ class Deletion:
 
 
 def find_lowest_quota(rows: Sequence[MemberHealth]) -> int | None:
-    """One member at its quota stops the whole cluster."""
+    """Return the lowest quota, because one member that reaches its quota stops the whole cluster."""
     return min((row.quota for row in rows if row.quota), default=None)
 
 
 def describe_gain(space: Space, quota: int | None) -> str:
     share = f", {space.smallest * 100 // quota} % of the quota" if quota else ""
-    return f"about {size(space.file - space.smallest)}; {size(space.smallest)} stay{share}"
+    return f"about {size(space.file - space.smallest)} ({size(space.smallest)} remains{share})"
 
 
 def advise_deletions(space: Space, rows: Sequence[MemberHealth]) -> tuple[Deletion, ...]:
-    """The largest groups, until the rest fits into the quota; none if it fits as it is. Where no group is
-    large, the kinds that are large over all namespaces."""
+    """Suggest deleting the largest groups until the rest fits into the quota, or nothing if it already fits.
+
+    If no single group is large, suggest the kinds that are large across all namespaces.
+    """
     quota = find_lowest_quota(rows)
     if not quota or not space.live:
         return ()
@@ -56,9 +61,8 @@ def advise_deletions(space: Space, rows: Sequence[MemberHealth]) -> tuple[Deleti
     for group in sorted(large or space.kinds, key=lambda group: -group.live)[:MOST]:
         if excess >= 0 and group.live >= least:
             command = _make_command(group, by_oc=by_oc) if large else _list_objects(group, "-A")
-            named.append(
-                Deletion(group, command if clean(command, 1000) == command else "")
-            )  # as it is shown
+            # Only offer a command that can be displayed unchanged.
+            named.append(Deletion(group, command if clean(command, 1000) == command else ""))
             excess -= group.live * space.smallest / space.live
     return tuple(named)
 
@@ -75,13 +79,16 @@ def _make_command(group: Group, *, by_oc: bool) -> str:
         return _list_objects(group, *where)
     if group.kubernetes and by_oc and group.namespace:
         return shlex.join(("oc", "delete", group.kind, *where, "--all"))
-    # Always in quotes: copied from a wrapped line, a part of the prefix would delete more.
+    # Always quote the prefix. If only part of a wrapped line were copied, a shorter prefix would delete more.
     prefix = group.prefix.replace("'", "'\\''")
     return f"etcdctl del --prefix -- '{prefix}'" if prefix else ""
 
 
 def _is_disposable(group: Group) -> bool:
-    """Events, and custom resources of users. With a claim or a secret goes what no etcd backup restores."""
+    """Return whether the group holds events or users' custom resources.
+
+    Deleting a claim or a secret can destroy data that no etcd backup restores.
+    """
     custom = group.kind.count(".") > 1 and not group.kind.endswith((".k8s.io", ".openshift.io"))
     return group.kind == "events" or (
         custom and bool(group.namespace) and not group.namespace.startswith(_PLATFORM)

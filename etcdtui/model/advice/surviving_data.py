@@ -1,10 +1,10 @@
-"""Which member has the newest data, and what a different choice or a backup would lose. Pure.
+"""Finds the member with the newest data, and what choosing another member or a backup would lose. Pure.
 
-Raft applies the same entries in the same order on every member, and only entries that a quorum has. So
-among members of one cluster, the one that has applied more has everything that the others have. They are
-ordered by the term of the last applied entry (if all report it), its index, and the key revision. The
-present term of a running member is ignored: it grows with each election even without a quorum, and in etcd
-3.4 on a member that is merely cut off.
+Raft applies the same entries in the same order on every member, and only entries that a quorum has. So among
+the members of one cluster, the one that has applied the most has everything that the others have. Members are
+ordered by the term of the last applied entry (if all report it), its index, and the key revision. The current
+term of a running member is ignored, because it grows with each election even without a quorum, and in etcd
+3.4 even on a member that is merely cut off.
 """
 
 from __future__ import annotations
@@ -20,10 +20,10 @@ from etcdtui.text import age, grouped
 
 @dataclass(frozen=True, slots=True)
 class Position:
-    """Progress of a member's data.
+    """How far a member's data has advanced.
 
-    ``index`` and ``term`` belong to the last applied raft entry (consistent index); None if the data lacks
-    them: the term before etcd 3.5, both before the first write. ``members``: IDs.
+    ``index`` and ``term`` belong to the last applied raft entry (the consistent index). The term is None
+    before etcd 3.5, and both are None before the first write. ``members`` holds member IDs.
     """
 
     index: int | None
@@ -35,10 +35,10 @@ class Position:
 
 @dataclass(frozen=True, slots=True)
 class Survivor:
-    """etcd data of one host.
+    """The etcd data on one host.
 
-    ``running``: its member responds and reports ``position``; otherwise this was read from disk.
-    ``written``: epoch seconds of the last write.
+    If ``running`` is set, the member responds and reported ``position`` itself. Otherwise the position was
+    read from disk. ``last_write_time`` is in epoch seconds.
     """
 
     name: str
@@ -47,12 +47,12 @@ class Survivor:
     position: Position | None = None
     written: float | None = None
     size: int = 0  # database size in bytes
-    counting: int | None = None  # present raft term of a running member
+    counting: int | None = None  # raft term of a running member
     foreign: bool = False  # data of another cluster
-    trouble: str = ""  # sentence that says why the data is unknown
-    absent: bool = False  # the host has no data
+    trouble: str = ""  # why the data is unknown
+    absent: bool = False
     unread: bool = False  # it may have intact data, which could not be read
-    cannot_start: bool = False  # by its diagnosis, etcd ends over this data at every start
+    cannot_start: bool = False  # the diagnosis shows that etcd crashes on this data
 
     @property
     def usable(self) -> bool:
@@ -60,16 +60,16 @@ class Survivor:
 
     @property
     def state(self) -> str:
-        """State in words."""
+        """The state as a phrase that follows the member's name."""
         if self.running:
-            return "answers"
+            return "is responding"
         if self.cannot_start:
             return "cannot start with its data"
-        return "does not answer" if self.position is not None else "is not known"
+        return "is not responding" if self.position is not None else "is in an unknown state"
 
 
 def rank(survivors: Iterable[Survivor]) -> tuple[Survivor, ...]:
-    """Order by newest data; incomparable data comes last."""
+    """Sort the survivors by how new their data is. Data that cannot be compared comes last."""
     candidates = list(survivors)
     usable = [s for s in candidates if s.usable]
     terms = all(s.position is not None and s.position.term is not None for s in usable)
@@ -86,7 +86,7 @@ def rank(survivors: Iterable[Survivor]) -> tuple[Survivor, ...]:
 
 
 def best(survivors: Iterable[Survivor]) -> Survivor | None:
-    """The host with the newest data; among equals a running member."""
+    """Return the host with the newest data, preferring a running member in a tie."""
     ranked = [s for s in rank(survivors) if s.usable]
     if not ranked:
         return None
@@ -100,7 +100,7 @@ def _same(one: Survivor, other: Survivor) -> bool:
 
 
 def in_words(survivor: Survivor, newest: Survivor | None, now: float) -> str:
-    """Description of one host's data, and the loss if the cluster continued with it."""
+    """Describe a host's data, and what would be lost if the cluster continued with it."""
     position = survivor.position
     if position is None:
         trouble = survivor.trouble or "its data is not known."
@@ -114,16 +114,16 @@ def in_words(survivor: Survivor, newest: Survivor | None, now: float) -> str:
     lost = newest.position.revision - position.revision
     if survivor.host == newest.host:
         return f"{text} Newest data."
-    return f"{text} {in_revisions(lost)} behind {newest.name}." if lost > 0 else f"{text} As new."
+    return f"{text} {in_revisions(lost)} behind {newest.name}." if lost > 0 else f"{text} Equally new."
 
 
 @dataclass(frozen=True, slots=True)
 class Gap:
     """A backup compared with the newest data.
 
-    ``seconds`` and ``revisions``: how far the backup is behind; negative if ahead, None if unknown.
-    ``comparable`` is False for a backup of another cluster, and for an incomplete one. ``backup_age``
-    in seconds is the one duration that is shown of a loss, here as at the last gate.
+    ``seconds`` and ``revisions`` say how far the backup is behind. They are negative if it is ahead, and None
+    if unknown. ``comparable`` is False for an incomplete backup or one from another cluster. ``backup_age``
+    in seconds is the only duration that is shown for a loss, both here and at the last gate.
     """
 
     stamp: str
@@ -141,10 +141,10 @@ class Gap:
         ago = self.describe_age()
         if self.revisions is None or skipped(self.revisions):
             return f"all writes of the last {ago}" if ago else "an unknown number of writes"
-        return f"{in_revisions(self.revisions)}{f' ({ago})' if ago else ''}"
+        return f"{in_revisions(self.revisions)} ({ago})" if ago else in_revisions(self.revisions)
 
     def describe_age(self) -> str:
-        """The backup's age, if the data is known to have been written after it; else empty."""
+        """Return the backup's age if data is known to have been written after it, otherwise ""."""
         is_older = self.seconds is not None and self.seconds > 0
         return age(self.backup_age) if is_older and self.backup_age is not None else ""
 
@@ -157,12 +157,14 @@ class Gap:
 
 
 def gap(backup: Backup, newest: Survivor | None, *, foreign: bool | None, now: float) -> Gap:
-    """Compare ``backup`` with the data of ``newest``, if any was found. ``foreign``: the result of
-    ``foreign_to``."""
+    """Compare ``backup`` with the data of ``newest``, if any was found.
+
+    ``foreign`` says whether the backup is from another cluster, and is None if that is unknown.
+    """
     name = label(backup, now)
     first = f"{name[0].upper()}{name[1:]}"
     if foreign:
-        return Gap(backup.stamp, f"{first} is of another cluster.", comparable=False)
+        return Gap(backup.stamp, f"{first} is from another cluster.", comparable=False)
     if not backup.complete:
         return Gap(backup.stamp, f"{first} is incomplete.", comparable=False)
     if newest is None:
@@ -173,29 +175,32 @@ def gap(backup: Backup, newest: Survivor | None, *, foreign: bool | None, now: f
         seconds = newest.written - backup.taken
     if not counts_on(backup, newest):
         if seconds is not None and seconds <= 0:
-            seconds = None  # of two histories: a later time does not show that the backup has every write
+            # The histories differ, so a later time does not show that the backup has every write.
+            seconds = None
     elif backup.revision is not None and position is not None:
         revisions = position.revision - backup.revision
     result = Gap(backup.stamp, "", seconds, revisions, backup_age=backup.age(now))
     if revisions is not None and revisions < 0:
         text = f"{first} is {in_revisions(-revisions)} ahead of {newest.name}."
     elif not result.behind:
-        text = f"{first} loses nothing that {newest.name} has."
+        text = f"{first} has everything that {newest.name} has."
     else:
-        text = f"{first} loses {result.loss} that {newest.name} has."
+        text = f"{first} lacks {result.loss} that {newest.name} has."
     return replace(result, sentence=text)
 
 
 def counts_on(backup: Backup, newest: Survivor | None) -> bool:
-    """Whether the revisions of both are comparable. A restore changes every member ID, and the new cluster
-    counts from an older revision or from a raised one."""
+    """Return whether the revisions of the backup and the surviving data can be compared.
+
+    A restore changes every member ID, and the new cluster continues from an older or a bumped revision.
+    """
     then = {member.id for member in backup.manifest.members} if backup.manifest else set()
     now = set(newest.position.members) if newest and newest.position else set()
     return not (then and now) or bool(then & now)
 
 
 def label(backup: Backup, now: float) -> str:
-    """For example ``backup 02:00``, with the date unless it is from today."""
+    """Return a label such as ``backup 02:00``, which includes the date unless the backup is from today."""
     if backup.taken is None:
         return f"backup {backup.stamp}"
     when, today = datetime.fromtimestamp(backup.taken), datetime.fromtimestamp(now)

@@ -1,7 +1,7 @@
-"""What keeps a control plane from being settled after a restore or a replacement, and what ends that. Pure.
+"""Lists what is still unsettled after a restore or a replacement, and how to resolve it. Pure.
 
-Settled means that no rollout runs or is still to come, no member runs a restore pod, and the quorum guard is
-on. The findings, the maintenance check and the last page of a procedure all ask here.
+A control plane is settled when no rollout is running or pending, no member runs a restore pod, and the quorum
+guard is on. The findings, the maintenance check and the last page of a procedure all rely on this module.
 """
 
 from __future__ import annotations
@@ -19,7 +19,8 @@ from etcdtui.text import clean, listed
 
 _GUARD_OFF_PATCH = json.dumps({"spec": {"unsupportedConfigOverrides": {GUARD_OVERRIDE: True}}})
 GUARD_OFF_COMMAND = f"oc patch etcd/cluster --type=merge -p '{_GUARD_OFF_PATCH}'"
-# As documented. It removes all overrides, because an empty set of them would block updates of OpenShift.
+# This is the documented command. It removes all overrides, because even an empty set blocks OpenShift
+# updates.
 GUARD_ON_COMMAND = (
     """oc patch etcd/cluster --type=merge -p '{"spec": {"unsupportedConfigOverrides": null}}'"""
 )
@@ -27,14 +28,19 @@ GUARD_ON_COMMAND = (
 
 @dataclass(frozen=True, slots=True)
 class OpenItem:
-    """``state``: a clause on what is not settled. ``step``: what the user does about it."""
+    """Something that is not settled yet. ``state`` is a clause that describes it, and ``next_step`` resolves
+    it.
+    """
 
     state: str
     step: str
 
 
 def find_restore_pods(view: ClusterView) -> dict[str, RestorePod]:
-    """By node. A host's manifest counts before the API, whose pods may still be those of the backup."""
+    """Return the restore pods by node.
+
+    A host's manifest takes precedence over the API, whose pods may still be those from the backup.
+    """
     facts = view.api.current(view.now, FRESH_API)
     kinds = {pod.node: pod.restore_pod for pod in facts.pods} if facts else {}
     for host in view.hosts:
@@ -47,14 +53,14 @@ def find_restore_pods(view: ClusterView) -> dict[str, RestorePod]:
 def describe_restore_pod(node: str, kind: RestorePod) -> OpenItem:
     name = clean(node, 100)
     return OpenItem(
-        f"{name} still runs the restore pod",
+        f"{name} is still running the restore pod",
         f"Do not restart {name} or its etcd until the operator has replaced the restore pod: "
         f"{kind.restart_effect}.",
     )
 
 
 def is_revision_due(view: ClusterView, revision_voters: frozenset[int] | None) -> bool:
-    """Whether the voters have changed since the operator's latest revision, so that it will make another."""
+    """Return whether the voters changed after the operator's latest revision, so that another is due."""
     listing = view.members.current(view.now, FRESH_ETCDCTL)
     if listing is None or revision_voters is None:
         return False
@@ -62,14 +68,16 @@ def is_revision_due(view: ClusterView, revision_voters: frozenset[int] | None) -
 
 
 def is_guard_blocking(facts: ApiFacts, health: ClusterHealth) -> bool:
-    """Whether the operator refuses a revision, while the guard is on and the cluster tolerates no failure."""
+    """Return whether the operator refuses a revision while the quorum guard is on and no failure is
+    tolerated.
+    """
     refusal = facts.condition("RevisionControllerDegraded")
     refuses = refusal is not None and refusal.status == "True"
     return refuses and not facts.guard_off and not health.quorum.tolerance
 
 
 def write_node_deletion(facts: ApiFacts | None, name: str) -> str:
-    """The command that deletes a node. With a Machine, the Node goes with that."""
+    """Return the command that deletes a node. If it has a Machine, deleting that also deletes the Node."""
     node = facts.node(name) if facts else None
     if node is not None and node.machine:
         return f"oc delete machine -n openshift-machine-api {clean(node.machine, 253)}"
@@ -77,10 +85,10 @@ def write_node_deletion(facts: ApiFacts | None, name: str) -> str:
 
 
 def advise_on_unready_node(view: ClusterView, name: str) -> str:
-    """How a rollout gets past a node that is not Ready.
+    """Return how to get a rollout past a node that is not Ready.
 
     Deleting the Node of a voter would let the rollout restart the others without a quorum. A node without a
-    member may hold the data from before a restore, which must not start again.
+    member may hold data from before a restore, which must not be started again.
     """
     listing, shown = view.members.value, clean(name, 100)
     if listing is None:
@@ -88,43 +96,45 @@ def advise_on_unready_node(view: ClusterView, name: str) -> str:
     if any(member.name == name for member in listing.members):
         replace = WriteKey.REPLACE.shown(view.read_only)
         return f"Bring {shown} back, or replace its member ({replace}): it still counts toward quorum."
-    return (
-        f"If {shown} is to be rebuilt, keep it off and delete it: {write_node_deletion(view.api.value, name)}"
-    )
+    command = write_node_deletion(view.api.value, name)
+    return f"If you are rebuilding {shown}, keep it off and delete it: {command}"
 
 
 def describe_dead_target(view: ClusterView, facts: ApiFacts) -> OpenItem | None:
-    """The operator's installer prefers a node that is down, and waits for it without a limit."""
+    """Return an open item if the rollout is waiting for a node that is not Ready.
+
+    The operator's installer prefers a node that is down, and waits for it indefinitely.
+    """
     node = facts.node(facts.installing)
     if node is None or node.ready:
         return None
-    state = f"the rollout waits for {clean(node.name, 100)}, which is not Ready"
+    state = f"the rollout is waiting for {clean(node.name, 100)}, which is not Ready"
     return OpenItem(state, advise_on_unready_node(view, node.name))
 
 
 def list_open_items(view: ClusterView) -> tuple[OpenItem, ...]:
-    """All that is known not to be settled, in the order in which it is dealt with."""
+    """Return everything that is known to be unsettled, in the order in which to deal with it."""
     pods = (describe_restore_pod(node, kind) for node, kind in find_restore_pods(view).items())
     facts = view.api.current(view.now, FRESH_API)
     return (*pods, *(_list_operator_items(view, facts) if facts else ()))
 
 
 def _list_operator_items(view: ClusterView, facts: ApiFacts) -> Iterator[OpenItem]:
-    wait = "Reboot no node until the etcd operator has finished its rollout."
+    wait = "Do not reboot any node until the etcd operator has finished its rollout."
     if dead_target := describe_dead_target(view, facts):
         yield dead_target
     elif facts.nodes_behind:
         yield OpenItem(
-            f"etcd is still to be restarted on {listed(list(map(clean, facts.nodes_behind)))}", wait
+            f"etcd has yet to be restarted on {listed(list(map(clean, facts.nodes_behind)))}", wait
         )
     elif is_revision_due(view, facts.revision_voters):
-        yield OpenItem("a rollout is still to come", wait)
+        yield OpenItem("a rollout is pending", wait)
     if facts.guard_off:
         yield OpenItem("the quorum guard is off", advise_guard_on(judge(view), view.read_only))
 
 
 def advise_guard_on(health: ClusterHealth, read_only: bool) -> str:
-    key = WriteKey.QUORUM_GUARD.shown(read_only)
+    instruction = WriteKey.QUORUM_GUARD.to("turn the quorum guard on", read_only)
     if health.nodes:
-        return f"When all {health.nodes} members vote, turn the quorum guard on: {key}"
-    return f"Turn the quorum guard on: {key}"
+        return f"When all {health.nodes} members are voting, {instruction[:1].lower()}{instruction[1:]}"
+    return instruction

@@ -1,4 +1,4 @@
-"""Contents of a snapshot: object names derived from keys, counts, and differences between two snapshots."""
+"""The contents of a snapshot: object names derived from keys, counts, and differences between snapshots."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _SHORT = {
 
 @dataclass(frozen=True, slots=True)
 class KeyName:
-    """An object as named by its key; parts missing in the key are empty."""
+    """The name of an object, as derived from its key. Parts that the key lacks are empty."""
 
     group: str
     kind: str
@@ -30,19 +30,22 @@ class KeyName:
     name: str
 
     def meant(self, kind: str, namespace: str, name: str) -> bool:
-        """Whether ``deployment prod/web`` names this object. The kind may be singular, plural or short."""
+        """Return whether this object has that kind, namespace and name. The kind may be singular, plural or
+        short.
+        """
         if self.name != name or (namespace and self.namespace != namespace):
             return False
         return singular(self.kind.rpartition("/")[2]) == singular(_SHORT.get(kind.lower(), kind.lower()))
 
     def matches(self, what: str) -> bool:
-        """``what``: ``KIND[.GROUP][/NAME]``. The keys of built-in kinds have no group."""
+        """Return whether this object matches ``KIND[.GROUP][/NAME]``. The keys of built-in kinds have no
+        group.
+        """
         resource, _, name = what.partition("/")
         kind, _, group = resource.partition(".")
         built_in = "." not in group or group.endswith((".k8s.io", ".openshift.io"))
-        return (self.group.startswith(group) if self.group else built_in) and self.meant(
-            kind, "", name or self.name
-        )
+        group_matches = self.group.startswith(group) if self.group else built_in
+        return group_matches and self.meant(kind, "", name or self.name)
 
     def __str__(self) -> str:
         place = f"{self.namespace}/{self.name}" if self.namespace else self.name
@@ -50,7 +53,9 @@ class KeyName:
 
 
 def key_name(key: str) -> KeyName:
-    """Parse a key. A key that is not from Kubernetes has its first part as kind and the rest as name."""
+    """Parse an etcd key. For a key that is not from Kubernetes, the first part is the kind and the rest the
+    name.
+    """
     parts = key.strip("/").split("/")
     if len(parts) < 2 or parts[0] not in ROOTS:
         return KeyName("", parts[0] if len(parts) > 1 else "", "", "/".join(parts[1:]) or parts[0])
@@ -68,7 +73,7 @@ def key_name(key: str) -> KeyName:
 
 
 def singular(kind: str) -> str:
-    """Approximate singular, the same for singular and plural input."""
+    """Return an approximate singular, which is the same for singular and plural input."""
     if kind.endswith("ies"):
         return f"{kind[:-3]}y"
     for ending in ("sses", "shes", "ches", "xes"):
@@ -87,7 +92,7 @@ class Tally:
 
     @property
     def numbers(self) -> str:
-        """Both numbers, aligned with ``NUMBERS``."""
+        """Both numbers, aligned with ``TALLY_HEADER``."""
         return f"{grouped(self.keys):>9}{size(self.size):>8}"
 
 
@@ -100,7 +105,7 @@ MOST: Final = 12
 
 
 def shortened(tallies: Sequence[Tally]) -> tuple[Sequence[Tally], Tally | None]:
-    """The first ``MOST`` rows, and the sum of the others, if any."""
+    """Return the first ``MAX_TALLY_ROWS`` rows, and the sum of the remaining rows if there are any."""
     rest = tallies[MOST:]
     more = Tally(f"{len(rest)} more", sum(t.keys for t in rest), sum(t.size for t in rest)) if rest else None
     return tallies[:MOST], more
@@ -121,7 +126,7 @@ class Summary:
 
     @property
     def sentences(self) -> tuple[tuple[str, str], ...]:
-        """Totals: title and text."""
+        """The totals as pairs of title and text."""
         newest = f"{clean(self.newest_key)}, revision {grouped(self.newest_revision)}"
         return (
             ("Live keys", f"{grouped(self.keys)}, {size(self.size)} of values"),
@@ -154,7 +159,7 @@ class Change:
 
 @dataclass(frozen=True, slots=True)
 class Comparison:
-    """Differences between two snapshots by key. ``unchanged``: only their number."""
+    """The differences between two snapshots by key. Unchanged keys are only counted."""
 
     added: tuple[Change, ...]
     changed: tuple[Change, ...]

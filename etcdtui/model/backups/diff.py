@@ -33,7 +33,7 @@ class Difference:
 
 @dataclass(frozen=True, slots=True)
 class Group:
-    """Number of changed objects of one kind in one namespace, empty for cluster-wide kinds."""
+    """The number of changed objects of one kind in one namespace, which is empty for cluster-scoped kinds."""
 
     namespace: str
     kind: str
@@ -48,9 +48,9 @@ class Group:
 
 @dataclass(frozen=True, slots=True)
 class Differences:
-    """All differences, ordered by kind of change, then by key.
+    """All differences, ordered by type of change and then by key.
 
-    ``revision``: at which the running cluster was listed; 0 if it was not.
+    ``revision`` is the revision at which the running cluster was listed, or 0 if it was not listed.
     """
 
     found: tuple[Difference, ...]
@@ -65,7 +65,7 @@ class Differences:
 
 
 def differences(comparison: Comparison) -> Differences:
-    """Differences with the object names of their keys."""
+    """Return the differences of a comparison, with the object names that their keys imply."""
     sides = (
         (What.ADDED, comparison.added),
         (What.CHANGED, comparison.changed),
@@ -77,13 +77,13 @@ def differences(comparison: Comparison) -> Differences:
 
 
 def filtered(found: Sequence[Difference], words: str) -> Sequence[Difference]:
-    """Differences whose key contains ``words``, ignoring case."""
+    """Return the differences whose key contains ``query``, ignoring case."""
     wanted = words.strip().lower()
     return [one for one in found if wanted in one.change.key.lower()] if wanted else found
 
 
 def groups(differences: Iterable[Difference]) -> tuple[Group, ...]:
-    """Counts by namespace and kind, largest first."""
+    """Count the differences by namespace and kind, largest group first."""
     counts: dict[tuple[str, str], dict[What, int]] = {}
     for one in differences:
         counts.setdefault(one.group, dict.fromkeys(What, 0))[one.what] += 1

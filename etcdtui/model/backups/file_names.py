@@ -1,4 +1,4 @@
-"""Names of backup files and folders on hosts, on this machine and in stores. Pure."""
+"""Names of backup files and directories on hosts, on this machine and in stores. Pure."""
 
 from __future__ import annotations
 
@@ -9,22 +9,22 @@ from etcdtui.model.backups.host_files import DIRTY, BackupSet
 from etcdtui.model.backups.manifest import SUFFIX
 
 AGE: Final = ".age"
-"""Suffix of encrypted files."""
+"""The suffix of files that are encrypted with age."""
 
 _UNSAFE = re.compile(r"[^A-Za-z0-9._-]")
 
 
 def safe(word: str) -> str:
-    """``word`` with all unsafe characters replaced, as part of a file or object name."""
+    """Replace all characters that are unsafe in a file or object name."""
     return _UNSAFE.sub("_", word)
 
 
 def folder_name(stamp: str, host: str) -> str:
-    """Folder name of one backup, on this machine and in stores."""
+    """Return the name of a backup's directory on this machine and in stores."""
     return f"{stamp}-{safe(host)}"
 
 
 def manifest_name(backup: BackupSet) -> str:
-    """Name of the manifest that belongs to these files."""
+    """Return the name of the manifest that belongs to these files."""
     mark = DIRTY if backup.dirty else ""
     return f"snapshot_{backup.stamp}{mark}{SUFFIX}"

@@ -15,9 +15,10 @@ _ORDER = {kind: number for number, kind in enumerate(LocationKind)}
 def join_places(sets: Iterable[BackupCopy]) -> tuple[Backup, ...]:
     """Group copies into backups, newest first.
 
-    Copies belong together if they have the same stamp and mark and the same snapshot: by SHA-256 if both have
-    a manifest, otherwise by the sizes of both files. A copy on a host without a manifest adopts its backup's
-    manifest, unless another host could be the source. Incomplete copies stay separate.
+    Copies belong together if they have the same stamp, the same dirty marker and the same snapshot. Snapshots
+    are compared by SHA-256 if both copies have a manifest, and otherwise by the sizes of both files. A copy
+    on a host without a manifest adopts its backup's manifest, unless another host could be the source.
+    Incomplete copies stay separate.
     """
     groups: dict[tuple[str, bool], list[BackupCopy]] = defaultdict(list)
     for placed in sets:
@@ -29,7 +30,7 @@ def join_places(sets: Iterable[BackupCopy]) -> tuple[Backup, ...]:
 
 
 def _same(group: list[BackupCopy]) -> list[list[BackupCopy]]:
-    """Copies of one stamp, grouped by backup."""
+    """Split copies that have the same stamp into one list for each backup."""
     if len(group) == 1:
         return [group]
     by_digest: dict[str, list[BackupCopy]] = {}
@@ -58,8 +59,10 @@ def _same(group: list[BackupCopy]) -> list[list[BackupCopy]]:
 
 
 def _home(placed: BackupCopy, same_size: Sequence[list[BackupCopy]]) -> list[BackupCopy] | None:
-    """The backup this copy belongs to. Snapshots taken on several hosts in
-    the same second may have equal sizes."""
+    """Return the group of equally sized copies that this copy belongs to, or None if that is unclear.
+
+    Snapshots that were taken on several hosts in the same second may have equal sizes.
+    """
     named = [copies for copies in same_size if _taken_on(copies[0].manifest, placed.place)]
     if named:
         return named[0]
@@ -68,7 +71,7 @@ def _home(placed: BackupCopy, same_size: Sequence[list[BackupCopy]]) -> list[Bac
 
 def _backup(stamp: str, dirty: bool, copies: list[BackupCopy]) -> Backup:
     trusted = _believed([c for c in copies if c.fits])
-    # The copy on this machine first: its manifest also records rehearsals.
+    # Prefer the local copy, because its manifest also records rehearsals.
     proven = sorted((c for c in trusted if c.proven), key=lambda c: c.place != HERE)
     manifest = next((c.manifest for c in (*proven, *trusted)), None)
     if manifest is not None and len(copies) > 1:
@@ -80,13 +83,13 @@ def _backup(stamp: str, dirty: bool, copies: list[BackupCopy]) -> Backup:
 
 
 def _believed(copies: list[BackupCopy]) -> list[BackupCopy]:
-    """Copies with a manifest, without those that contradict a cluster ID read from the snapshot itself."""
+    """Return the copies with a manifest, except those that contradict a cluster ID read from the snapshot."""
     read = {c.manifest.openshift_id for c in copies if c.manifest and c.manifest.read_openshift}
     return [c for c in copies if c.manifest and (not read or c.manifest.openshift_id in read)]
 
 
 def _sizes(placed: BackupCopy) -> tuple[int, int]:
-    """Sizes of both files before encryption."""
+    """Return the sizes of both files before encryption."""
     if placed.encrypted and placed.manifest is not None:
         resources = placed.manifest.resources
         return placed.manifest.snapshot.size, resources.size if resources else 0

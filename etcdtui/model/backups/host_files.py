@@ -12,10 +12,10 @@ from typing import Final
 from etcdtui.model.backups.time_taken import OUR_CLOCK, HostClock, Moment, taken_at
 
 DIRTY: Final = "__POSSIBLY_DIRTY__"
-"""Mark in the file names of a backup taken with --force."""
+"""The marker in the file names of a backup that was taken with --force."""
 
 PRE_RESTORE_PREFIX: Final = "before-restore-"
-"""Start of the name of the directory in which a restore saves the state before it."""
+"""The name prefix of the directory in which a restore saves the previous state."""
 
 _PACKED = re.compile(r"\.db\.(?:gz|zip|zst|xz|bz2)\Z")
 _NAME = re.compile(
@@ -26,7 +26,7 @@ _NAME = re.compile(
 
 @dataclass(frozen=True, slots=True)
 class FoundFile:
-    """A file in a backup folder. ``modified``: epoch seconds, ``mode``: permission bits."""
+    """A file in a backup directory. ``modified`` is in epoch seconds, and ``mode`` has permission bits."""
 
     host: str
     directory: str
@@ -50,10 +50,9 @@ class Completeness(StrEnum):
 
 @dataclass(frozen=True)
 class BackupSet:
-    """Files of one backup on one host, grouped by their time stamp in the host's local
-    time. ``clock``: the host's clock.
+    """The files of one backup on one host, grouped by their time stamp, which is in the host's local time.
 
-    Properties are cached: each change on the screen asks all sets for them, which may be thousands.
+    Properties are cached, because every screen update reads them from all sets, and there may be thousands.
     """
 
     host: str
@@ -83,7 +82,7 @@ class BackupSet:
 
     @property
     def packed(self) -> FoundFile | None:
-        """A snapshot compressed by hand: its contents are unknown until it is decompressed."""
+        """A snapshot that was compressed manually. Its contents are unknown until it is decompressed."""
         return next((f for f in self.files if _PACKED.search(f.name)), None)
 
     @cached_property
@@ -130,7 +129,7 @@ class BackupSet:
 
 
 def stamp_of(name: str) -> str:
-    """Time stamp in the name of a backup file; empty for other files."""
+    """Return the time stamp in the name of a backup file, or "" for any other file."""
     match = _NAME.match(name)
     return match["stamp"] if match else ""
 
@@ -141,9 +140,10 @@ def join(
     writing: frozenset[tuple[str, str]] = frozenset(),
     clocks: Mapping[str, HostClock] | None = None,
 ) -> tuple[BackupSet, ...]:
-    """Group files into sets, newest first. Unknown names are ignored.
+    """Group files into sets, newest first. Files with unknown names are ignored.
 
-    ``writing``: (host, stamp) of backups that are being written. ``clocks``: clocks of the hosts.
+    ``writing`` holds the host and stamp of each backup that is being written. ``clocks`` maps hosts to their
+    clocks.
     """
     known = clocks or {}
     groups: dict[tuple[str, str, str, bool], list[FoundFile]] = {}

@@ -12,13 +12,13 @@ from etcdtui.model.backups.locations import BackupCopy, Location
 from etcdtui.model.backups.manifest import SUFFIX, BadManifest, Manifest, from_json
 from etcdtui.text import clean
 
-ARRIVING = 120.0  # seconds without a change after which an incomplete backup counts as interrupted
-LARGEST = 256 * 1024  # maximum size of a manifest in bytes; real ones have less than 20 KiB
+ARRIVING = 120.0  # an incomplete backup that is unchanged for this long was interrupted
+LARGEST = 256 * 1024  # real manifests are smaller than 20 KiB
 
 
 @dataclass(frozen=True, slots=True)
 class ManifestReading:
-    """A parsed manifest, or a sentence that says why it is invalid."""
+    """A parsed manifest, or a message that says why it is invalid."""
 
     manifest: Manifest | None = None
     trouble: str = ""
@@ -34,7 +34,7 @@ def parse_manifest(raw: bytes, name: str) -> ManifestReading:
         return ManifestReading(trouble=f"{clean(name)}: {error}")
     except (ValueError, RecursionError):
         return ManifestReading(
-            trouble=f"{clean(name)} is not JSON: it was cut off, or something else wrote it."
+            trouble=f"{clean(name)} is not valid JSON. It is truncated, or was written by something else."
         )
 
 
@@ -45,10 +45,11 @@ def is_manifest(file: FoundFile) -> bool:
 def sets_in(
     place: Location, files: Iterable[FoundFile], read: Mapping[FoundFile, ManifestReading], now: float
 ) -> tuple[BackupCopy, ...]:
-    """Backups in ``place``, newest first. Manifests missing in ``read`` still have to be read.
+    """Return the backups in ``location``, newest first. Manifests that ``readings`` lacks count as not yet
+    read.
 
-    Incomplete files that were written recently (``now``: epoch seconds) count as being written. A manifest
-    without files is a set without files, left by an interrupted removal.
+    Incomplete files that changed shortly before ``now`` (epoch seconds) count as being written. A manifest
+    without files, as an interrupted removal leaves it, becomes an empty set.
     """
     plain: list[FoundFile] = []
     sealed: list[FoundFile] = []

@@ -1,8 +1,8 @@
-"""Backup locations (hosts, this machine, stores), copies in one location, and
-backups with all their copies. Pure.
+"""Backup locations (hosts, this machine and stores), the copies in them, and backups with all their copies.
 
-Hosts keep their own backups in one folder. Copies from another host, this machine and stores have a folder
-for each backup (``folder_name``), in stores below the cluster's name.
+A host keeps its own backups in a single directory. Copies on another host, on this machine and in stores have
+one directory per backup (``format_backup_directory_name``), which in a store is below the cluster's name.
+This module is pure.
 """
 
 from __future__ import annotations
@@ -21,12 +21,12 @@ from etcdtui.model.backups.time_taken import Moment, age_of
 from etcdtui.model.backups.verification import ADDED_DIGEST, RESTORED, Check, Outcome
 from etcdtui.model.readings import Reading
 
-_CHUNK = 64 * 1024  # bytes of an age chunk; encryption adds a tag of 16 bytes to each
-_HEADERS = range(100, 64 * 1024)  # bytes of the age header, from one recipient to hundreds
+_CHUNK = 64 * 1024  # encryption adds a 16-byte tag to each chunk
+_HEADERS = range(100, 64 * 1024)  # from one recipient to hundreds
 
 
 class LocationKind(StrEnum):
-    """In display order."""
+    """The kinds of backup location, in display order."""
 
     HOST = "host"
     HERE = "here"
@@ -35,9 +35,10 @@ class LocationKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Location:
-    """A backup location. ``name``: the host or the store; "here" for this machine.
+    """A backup location.
 
-    ``on_host``: this machine is itself a host of the cluster.
+    ``name`` is the host or the store, or "here" for this machine. ``on_host`` means that this machine is
+    itself a host of the cluster.
     """
 
     kind: LocationKind
@@ -63,11 +64,11 @@ HERE: Final = Location(LocationKind.HERE)
 
 @dataclass(frozen=True, slots=True)
 class BackupCopy:
-    """Files of one backup in one location. ``set.host``: the location's name,
-    ``set.directory``: folder or prefix.
+    """The files of one backup in one location.
 
-    ``trouble``: sentence that says why the manifest is invalid. If ``encrypted``, ``set`` has the original
-    file names (the files there end in AGE), but the sizes of the encrypted files.
+    ``file_set.host`` is the location's name, and ``file_set.directory`` is a directory or a prefix.
+    ``manifest_error`` says why the manifest is invalid. If the copy is ``encrypted``, ``file_set`` has the
+    original file names, without ENCRYPTED_SUFFIX, but the sizes of the encrypted files.
     """
 
     place: Location
@@ -75,7 +76,7 @@ class BackupCopy:
     manifest: Manifest | None = None
     trouble: str = ""
     encrypted: bool = False
-    unread: bool = False  # the manifest exists, but was not read yet
+    unread: bool = False  # the manifest exists but has not been read yet
 
     @property
     def complete(self) -> bool:
@@ -97,11 +98,11 @@ class BackupCopy:
 
     @property
     def proven(self) -> bool:
-        """Whether it is complete and has the sizes of a successful verification."""
+        """Whether the copy is complete and its sizes match those recorded by a successful verification."""
         return self.manifest is not None and self.manifest.good and self.fits and self.complete
 
     def stored_name(self, file: FoundFile) -> str:
-        """Actual name of a file in this location."""
+        """Return the name that a file actually has in this location."""
         return file.name + AGE if self.encrypted else file.name
 
     def _is(self, stored: FoundFile | None, recorded: File | None) -> bool:
@@ -126,9 +127,9 @@ class BackupCopy:
 
 @dataclass(frozen=True)
 class Backup:
-    """A backup with its copies in all locations. ``manifest``: from a verified copy, if any.
+    """A backup with its copies in all locations. ``manifest`` comes from a verified copy if there is one.
 
-    Properties are cached as those of ``BackupSet``.
+    Properties are cached for the same reason as in ``BackupSet``.
     """
 
     stamp: str
@@ -151,8 +152,9 @@ class Backup:
         return moment.at if moment else None
 
     def age(self, now: float) -> float | None:
-        """Seconds since the backup; None if unknown: without a date, or with
-        one in the future by the local clock."""
+        """Return the seconds since the backup, or None if it has no date or one in the future by the local
+        clock.
+        """
         return age_of(self.taken, now)
 
     @property
@@ -192,23 +194,25 @@ class Backup:
 
     @cached_property
     def pre_restore(self) -> bool:
-        """Whether a restore took it of the state before. It is forced, and so always marked as dirty."""
+        """Whether a restore took it to save the previous state. Such a backup is forced, so it is always
+        dirty.
+        """
         directories = (copy.set.directory for copy in self.copies if copy.place.is_host)
         return any(posixpath.basename(path).startswith(PRE_RESTORE_PREFIX) for path in directories)
 
     @property
     def failed_rehearsal(self) -> Check | None:
-        """The check of a rehearsal that failed, from any copy: the others are the same files."""
+        """The failed rehearsal check of any copy. It applies to all copies, since they are identical."""
         checks = (check for copy in self.copies if copy.manifest for check in copy.manifest.checks)
         return next((c for c in checks if c.name == RESTORED and c.outcome is Outcome.FAILED), None)
 
     def copy_in(self, place: Location) -> BackupCopy | None:
-        """The copy in ``place``; if there are several, a verified one."""
+        """Return the copy in ``location``, preferring a verified one if there are several."""
         there = [copy for copy in self.copies if copy.place == place]
         return next((copy for copy in there if copy.proven), there[0] if there else None)
 
     def foreign(self, cluster: RunningCluster) -> bool | None:
-        """Whether it belongs to another cluster; None if unknown."""
+        """Return whether the backup belongs to another cluster, or None if that is unknown."""
         return identify(self.manifest, cluster).foreign
 
 

@@ -26,12 +26,13 @@ One JSON object, schema 1; all sizes in bytes, all times ISO 8601 with a zone, a
                   "encrypted": [{"name": "snapshot_….db.age", "size": 96492744, "sha256": "…"}]}]
     }
 
-``encrypted``: the encrypted files in that location, if any; ``snapshot`` and ``resources`` are the originals.
+``encrypted`` lists the encrypted files in that location, if any. ``snapshot`` and ``resources`` describe the
+originals.
 
 The check ``restored`` is the result of a rehearsal, with its time and etcd version in ``details``.
 
-``entries``: keys as counted by etcdctl up to 3.5, ``live``: as counted by 3.6 and newer. Unknown keys are
-errors: a manifest decides what is restored, so it is parsed strictly.
+``entries`` is the key count of etcdctl up to 3.5, and ``live`` is that of 3.6 and newer. A manifest decides
+what is restored, so it is parsed strictly and unknown keys are errors.
 """
 
 from __future__ import annotations
@@ -56,7 +57,7 @@ _HEX = re.compile(r"[0-9a-f]{1,16}\Z")
 
 
 class BadManifest(EtcdTuiError):
-    """Invalid manifest; the message names the wrong field."""
+    """A manifest is invalid. The message names the offending field."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,9 +71,10 @@ class File:
 
 @dataclass(frozen=True, slots=True)
 class Copy:
-    """A copy of the backup. ``verified``: how it was compared with the original; empty if it was not.
+    """A copy of the backup, as recorded in the manifest.
 
-    ``encrypted``: the encrypted files in that location, if any.
+    ``verified`` says how it was compared with the original, and is empty if it was not. ``encrypted`` lists
+    the encrypted files in that location, if any.
     """
 
     place: str
@@ -129,8 +131,10 @@ class Manifest:
 
     @property
     def read_openshift(self) -> bool:
-        """Whether cluster ID and release were read from the snapshot. Otherwise they may belong to the
-        cluster that was connected at the verification."""
+        """Whether the cluster ID and release were read from the snapshot.
+
+        Otherwise they may be those of the cluster that was connected during the verification.
+        """
         return any(check.name == OPENSHIFT for check in self.checks)
 
     @property
@@ -140,7 +144,7 @@ class Manifest:
 
 
 def to_json(manifest: Manifest) -> dict[str, Any]:
-    """The JSON object documented above."""
+    """Return the JSON object that the module docstring documents."""
     return {
         "schema": SCHEMA,
         "etcdtui": manifest.etcdtui,
@@ -200,10 +204,10 @@ def _member_json(member: Member) -> dict[str, Any]:
 
 
 def from_json(data: object) -> Manifest:
-    """Parse strictly. Raises ``BadManifest`` with a sentence that names the wrong field."""
+    """Parse a manifest strictly. Raises ``BadManifest`` with a message that names the offending field."""
     if isinstance(data, dict) and type(data.get("schema")) is int and data["schema"] != SCHEMA:
         raise BadManifest(
-            f"The manifest has schema {data['schema']}, this etcdtui knows {SCHEMA}.",
+            f"The manifest has schema {data['schema']}, but this etcdtui only supports schema {SCHEMA}.",
             "Read it with the etcdtui that wrote it, or a newer one.",
         )
     top = _Table(data, "")
@@ -239,7 +243,7 @@ def from_json(data: object) -> Manifest:
 
 
 class _Table:
-    """JSON object of which every key must be read."""
+    """A JSON object in which every key must be read."""
 
     def __init__(self, value: object, at: str) -> None:
         if not isinstance(value, dict) or not all(isinstance(key, str) for key in value):
@@ -261,7 +265,7 @@ class _Table:
     def end(self) -> None:
         if self._left:
             key = clean(sorted(self._left)[0], 40)
-            raise _wrong(f"{self._at}.{key}" if self._at else key, "is not known")
+            raise _wrong(f"{self._at}.{key}" if self._at else key, "is not a known field")
 
 
 def _wrong(at: str, what: str) -> BadManifest:
@@ -270,7 +274,7 @@ def _wrong(at: str, what: str) -> BadManifest:
 
 def _text(value: object, at: str) -> str:
     if not isinstance(value, str):
-        raise _wrong(at, "must be text")
+        raise _wrong(at, "must be a string")
     return value
 
 
@@ -292,7 +296,7 @@ def _time(value: object, at: str) -> datetime:
     except ValueError as exc:
         raise _wrong(at, "must be a time like 2026-11-23T02:00:04+00:00") from exc
     if time.tzinfo is None:
-        raise _wrong(at, "must name its time zone")
+        raise _wrong(at, "must include a time zone")
     return time
 
 
@@ -315,7 +319,7 @@ def _file(value: object, at: str) -> File:
     table = _Table(value, at)
     name, sha256 = table.take("name", _text), table.take("sha256", _text)
     if not name or "/" in name or "\\" in name or "\0" in name or name in (".", ".."):
-        raise _wrong(f"{at}.name", "must be the name of a file, without a folder")
+        raise _wrong(f"{at}.name", "must be a file name without a directory")
     if not _SHA256.match(sha256):
         raise _wrong(f"{at}.sha256", "must be 64 hexadecimal digits")
     file = File(name, table.take("size", _number), sha256)

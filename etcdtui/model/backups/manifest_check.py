@@ -1,8 +1,8 @@
-"""Compares a manifest with the files beside it. Pure.
+"""Compares a manifest with the files next to it. Pure.
 
-Only values contained in the files are compared, so not etcd's cluster ID, the cluster's name or the etcd
-version. OpenShift's cluster ID and release are in the snapshot; differences are corrected instead of
-reported, because earlier releases of etcdtui recorded those of the connected cluster.
+Only values that the files contain are compared, which excludes etcd's cluster ID, the cluster's name and the
+etcd version. OpenShift's cluster ID and release are in the snapshot. Differences in them are corrected
+instead of reported, because earlier releases of etcdtui recorded those of the connected cluster.
 """
 
 from __future__ import annotations
@@ -26,30 +26,30 @@ from etcdtui.model.members import Member
 from etcdtui.text import counted, grouped, listed
 
 NAME: Final = "manifest"
-MOST: Final = 4  # differences that are listed individually
+MOST: Final = 4
 EDITED: Final = "it was edited or belongs to another file"
 
 Difference = tuple[str, str]
-"""The value in the manifest with its name, and the value in the file."""
+"""The value in the manifest, with its name, and the value in the file."""
 
 
 def snapshot_against(manifest: Manifest, proof: Proof) -> Check:
-    """Whether this is the snapshot of the manifest, with the recorded contents."""
+    """Check that this is the snapshot that the manifest describes, with the recorded contents."""
     facts = _of_snapshot(manifest, proof.facts) if proof.facts is not None else ()
     return _check(manifest.snapshot, proof, "snapshot", tuple(facts))
 
 
 def resources_against(manifest: Manifest, proof: ResourcesProof) -> Check:
-    """The same check for the second file. An unreadable file has no revisions to compare."""
+    """Check that this is the manifest's resources file. An unreadable file has no revisions to compare."""
     facts = _of_resources(manifest, proof) if proof.good else ()
-    return _check(manifest.resources, proof, "second file", tuple(facts))
+    return _check(manifest.resources, proof, "resources file", tuple(facts))
 
 
 def corrected(manifest: Manifest, facts: SnapshotFacts) -> Manifest:
-    """``manifest`` with the cluster ID and release from the snapshot; unchanged if the snapshot has none.
+    """Return ``manifest`` with the cluster ID and release from the snapshot, or unchanged if it has none.
 
-    If the manifest named another cluster, its name, ID and identity check are
-    removed, because they belong to that one.
+    If the manifest named another cluster, its cluster name, etcd ID and identity check are removed, because
+    they belong to that cluster.
     """
     actual, claimed = facts.openshift, manifest.openshift
     if not actual.cluster_id or actual == claimed:
@@ -71,14 +71,14 @@ def _check(
     named: File | None, proof: Proof | ResourcesProof, what: str, facts: Sequence[Difference]
 ) -> Check:
     if named is None:
-        text = f"The manifest does not name {proof.name}: it is not the file that was verified then."
+        text = f"The manifest does not list {proof.name}, so it is not the file that was verified earlier."
         return Check(NAME, Outcome.FAILED, text)
     sizes = [(f"{grouped(named.size)} bytes", grouped(proof.size))] if named.size != proof.size else []
     differences = [*sizes, *facts]
     if named.sha256 != proof.sha256:
         text = (
-            f"{proof.name} is not the file that was verified then: its SHA-256 is "
-            f"{proof.sha256[:16] or 'not known'}…, the manifest says {named.sha256[:16]}…."
+            f"{proof.name} is not the file that was verified earlier: its SHA-256 is "
+            f"{proof.sha256[:16] or 'not known'}…, but the manifest says {named.sha256[:16]}…."
         )
         return Check(
             NAME, Outcome.FAILED, f"{text} {_contradiction(differences, what)}." if differences else text
@@ -86,9 +86,9 @@ def _check(
     if differences:
         return Check(NAME, Outcome.FAILED, f"{_contradiction(differences, what)}: {EDITED}.")
     if named.name != proof.name:
-        text = f"The manifest says it is of {named.name}, and not of {proof.name}: {EDITED}."
+        text = f"The manifest describes {named.name}, not {proof.name}: {EDITED}."
         return Check(NAME, Outcome.FAILED, text)
-    return Check(NAME, Outcome.OK, f"{proof.name} is still the file that was verified then.")
+    return Check(NAME, Outcome.OK, f"{proof.name} is unchanged since it was verified.")
 
 
 def _contradiction(differences: Sequence[Difference], what: str) -> str:
@@ -98,7 +98,7 @@ def _contradiction(differences: Sequence[Difference], what: str) -> str:
     )
     rest = len(differences) - MOST
     more = f" (and {counted(rest, 'more difference')})" if rest > 0 else ""
-    return f"The manifest says {says}, the {what} holds {holds}{more}"
+    return f"The manifest says {says}, but the {what} has {holds}{more}"
 
 
 def _of_snapshot(manifest: Manifest, facts: SnapshotFacts) -> Iterator[Difference]:
@@ -107,7 +107,7 @@ def _of_snapshot(manifest: Manifest, facts: SnapshotFacts) -> Iterator[Differenc
     for says, holds, one, many in (
         (manifest.live_keys, facts.live_keys, "live key", "live keys"),
         (manifest.entries, facts.entries, "entry", "entries"),
-        (manifest.revisions, facts.revisions, "revision of keys", "revisions of keys"),
+        (manifest.revisions, facts.revisions, "key revision", "key revisions"),
     ):
         if says != holds:
             yield f"{grouped(says)} {one if says == 1 else many}", grouped(holds)

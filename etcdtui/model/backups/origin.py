@@ -1,4 +1,4 @@
-"""The one rule for which cluster a backup was taken from. Pure."""
+"""Decides which cluster a backup was taken from. This is the only rule for that. Pure."""
 
 from __future__ import annotations
 
@@ -14,17 +14,18 @@ from etcdtui.text import listed
 
 
 class Origin(StrEnum):
-    """The cluster of a backup, seen from the running one."""
+    """Where a backup comes from, relative to the running cluster."""
 
     THIS = "this-cluster"
-    BEFORE_RESTORE = "before-restore"  # this cluster, whose etcd has had other IDs since
+    # This cluster, but a restore has since changed its etcd IDs
+    BEFORE_RESTORE = "before-restore"
     OTHER = "other-cluster"
     UNKNOWN = "unknown"
 
 
 @dataclass(frozen=True, slots=True)
 class RunningCluster:
-    """What identifies the running cluster; empty where unknown. ``etcd_id``: etcd's cluster ID in hex."""
+    """What identifies the running cluster. Unknown values are empty, and ``etcd_id`` is in hex."""
 
     name: str = ""
     members: tuple[Member, ...] = ()
@@ -34,14 +35,14 @@ class RunningCluster:
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """The origin of a backup, and the evidence in a sentence."""
+    """The origin of a backup, and a sentence that gives the evidence."""
 
     origin: Origin
     sentence: str
 
     @property
     def foreign(self) -> bool | None:
-        """Whether it is of another cluster; None if unknown."""
+        """Whether the backup is from another cluster, or None if that is unknown."""
         return None if self.origin is Origin.UNKNOWN else self.origin is Origin.OTHER
 
     @property
@@ -51,13 +52,14 @@ class Identity:
 
 
 def identify(backup: Manifest | SnapshotFacts | None, cluster: RunningCluster) -> Identity:
-    """Compare a backup, known by its manifest or by its snapshot, with the running cluster.
+    """Compare a backup, given by its manifest or its snapshot, with the running cluster.
 
-    Another OpenShift ID decides: a reinstalled cluster has the same addresses, and maybe the same member IDs.
-    An equal one does not, because clones share it. Then members decide, and etcd's ID tells of a restore.
+    A different OpenShift ID is conclusive, even though a reinstalled cluster has the same addresses and maybe
+    the same member IDs. An equal ID is not conclusive, because clones share it. In that case the members
+    decide, and a different etcd cluster ID indicates a restore.
     """
     if backup is None:
-        return Identity(Origin.UNKNOWN, "Nothing tells its cluster.")
+        return Identity(Origin.UNKNOWN, "Nothing identifies its cluster.")
     if backup.openshift.other_than(cluster.openshift):
         own = cluster.openshift.cluster_id
         return Identity(
@@ -65,9 +67,8 @@ def identify(backup: Manifest | SnapshotFacts | None, cluster: RunningCluster) -
         )
     if isinstance(backup, SnapshotFacts):
         return _compare_members(backup.members, cluster.members, backup.removed)
-    if (
-        not backup.cluster and not cluster.openshift.cluster_id
-    ):  # corrected: not of the cluster first recorded
+    # A manifest without a cluster name was corrected, because it is not from the cluster first recorded.
+    if not backup.cluster and not cluster.openshift.cluster_id:
         return Identity(
             Origin.UNKNOWN, f"Taken from {backup.openshift}; the ID of {cluster.name} is unknown."
         )
@@ -78,7 +79,7 @@ def identify(backup: Manifest | SnapshotFacts | None, cluster: RunningCluster) -
         if named and backup.identified and (same_etcd or not comparable):
             found = Identity(Origin.THIS, f"It was verified as a backup of {cluster.name}.")
         elif named and comparable:
-            return Identity(Origin.UNKNOWN, "Only the cluster's name matches, no ID and no address.")
+            return Identity(Origin.UNKNOWN, "Only the cluster's name matches, but no ID or address does.")
         elif backup.cluster and comparable:
             return Identity(Origin.OTHER, f"Taken from another cluster, {backup.cluster}: no member matches.")
         else:
@@ -91,11 +92,12 @@ def identify(backup: Manifest | SnapshotFacts | None, cluster: RunningCluster) -
 def _compare_members(
     then: Iterable[Member], live: tuple[Member, ...], removed: Iterable[int] = ()
 ) -> Identity:
-    """``removed``: IDs of members that were removed before the backup.
+    """Identify a backup's origin by its members. ``removed`` holds the IDs of members removed before the
+    backup.
 
-    Member IDs are derived from peer URLs, cluster token and time, so one common ID is proof. A restore
-    changes all IDs, and those of a dead cluster may be unknown: then a common address decides. Equal names
-    prove nothing, because names are reused.
+    Member IDs are derived from the peer URLs, the cluster token and the time, so one common ID is conclusive.
+    A restore changes all IDs, and those of a cluster that is down may be unknown. In that case a common
+    address decides. Equal names mean nothing, because names are reused.
     """
 
     def ours(evidence: str, origin: Origin = Origin.THIS) -> Identity:
@@ -104,10 +106,10 @@ def _compare_members(
     stored = {member.id: member for member in then}
     current = {member.id: member for member in live if member.listed}  # others have no real ID
     if not stored:
-        return Identity(Origin.UNKNOWN, "The snapshot names no members: its cluster is unknown.")
+        return Identity(Origin.UNKNOWN, "The snapshot lists no members, so its cluster is unknown.")
     if not live:
         return Identity(
-            Origin.UNKNOWN, "The members of the running cluster are unknown: nothing to compare with."
+            Origin.UNKNOWN, "The members of the running cluster are unknown, so they cannot be compared."
         )
     common = [current[key].label for key in current if key in stored]
     if len(common) == len(current) == len(stored):
@@ -115,23 +117,23 @@ def _compare_members(
     if common:
         gone = [stored[key].label for key in stored if key not in current]
         new = [current[key].label for key in current if key not in stored]
-        parts = [f"without {listed(gone)} now" if gone else "", f"with {listed(new)} now" if new else ""]
+        parts = [f"now without {listed(gone)}" if gone else "", f"now with {listed(new)}" if new else ""]
         return ours(f"same IDs ({listed(common)}), {listed([part for part in parts if part])}")
     if returned := [current[key].label for key in current if key in set(removed)]:
         return ours(f"at a later time, when {listed(returned)} had been removed")
     if shared := sorted(_urls(live) & _urls(stored.values())):
         same = f"same {'address' if len(shared) == 1 else 'addresses'} ({listed(shared)})"
         if current:
-            return ours(f"{same}; other IDs, as after a restore", Origin.BEFORE_RESTORE)
-        return ours(f"{same}; the IDs of its members are unknown now")
+            return ours(f"{same} but different IDs, as after a restore", Origin.BEFORE_RESTORE)
+        return ours(f"{same}; the current member IDs are unknown")
     if not current:
-        why = "the IDs of the members are unknown now, and no address matches"
-        return Identity(Origin.UNKNOWN, f"It may be of another cluster: {why}.")
+        why = "the current member IDs are unknown, and no address matches"
+        return Identity(Origin.UNKNOWN, f"It may be from another cluster: {why}.")
     if names := sorted({m.name for m in stored.values() if m.name} & {m.name for m in current.values()}):
-        why = f"only the names match ({listed(names)}), no ID and no address"
+        why = f"only the names match ({listed(names)}), but no ID or address does"
     else:
         its_members = listed([f"{m.label} ({m.hex_id})" for m in stored.values()])
-        why = f"its members are {its_members}, none of them is in this one"
+        why = f"its members are {its_members}, and none of them is in this cluster"
     return Identity(Origin.OTHER, f"Taken from another cluster: {why}.")
 
 

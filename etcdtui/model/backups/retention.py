@@ -1,4 +1,4 @@
-"""Retention: which backups may be removed, by count, age and generation. In doubt a backup is kept. Pure."""
+"""Decides which backups may be removed, by count, age and generation. If in doubt, it keeps them. Pure."""
 
 from __future__ import annotations
 
@@ -14,10 +14,11 @@ from etcdtui.model.backups.origin import Origin
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """Retention rule. A backup is kept if any part matches; None and 0 match nothing.
+    """A retention rule. A backup is kept if any part matches it. None and 0 match nothing.
 
-    ``count``: the newest ones. ``days``: all that are younger. ``daily``, ``weekly``, ``monthly``: the newest
-    of each of that many last days, weeks or months with a backup. An empty rule keeps everything.
+    ``count`` keeps that many of the newest backups, and ``days`` keeps all that are younger. ``daily``,
+    ``weekly`` and ``monthly`` keep the newest backup of each of the last N days, weeks or months that have
+    one. An empty rule keeps everything.
     """
 
     count: int | None = None
@@ -37,7 +38,7 @@ class Rule:
 
 
 WORDS = {"last": "count", "days": "days", "daily": "daily", "weekly": "weekly", "monthly": "monthly"}
-"""Names of a rule's parts in commands and configuration, with their field names."""
+"""Maps the keys of a rule on the command line and in the configuration to its field names."""
 
 
 def rule_of_words(text: str) -> Rule:
@@ -48,13 +49,13 @@ def rule_of_words(text: str) -> Rule:
     for part in text.split(","):
         word, equals, number = part.strip().partition("=")
         if not equals or not _NUMBER.fullmatch(number) or not math.isfinite(float(number)):
-            raise ValueError(f"{part.strip()!r} is no part of a rule; write it as last=7,daily=7")
+            raise ValueError(f"{part.strip()!r} is not a valid rule; write it as last=7,daily=7")
         if word not in WORDS:
-            raise ValueError(f"{word!r} is no part of a rule; known are {', '.join(WORDS)}")
+            raise ValueError(f"{word!r} is not a retention setting; choose from {', '.join(WORDS)}")
         if word != "days" and "." in number:
             raise ValueError(f"{word} must be a whole number, 0 or more")
         if WORDS[word] in parts:
-            raise ValueError(f"{word} is said twice; say it once")
+            raise ValueError(f"{word} is given more than once")
         parts[WORDS[word]] = float(number) if word == "days" else int(number)
     return Rule(**parts)
 
@@ -65,19 +66,20 @@ _NUMBER = re.compile(r"[0-9]{1,400}(?:\.[0-9]{1,400})?")
 
 _NOT_OURS: Final = {
     Origin.BEFORE_RESTORE: "is from before a restore",
-    Origin.OTHER: "is of another cluster",
-    Origin.UNKNOWN: "is of an unknown cluster",
+    Origin.OTHER: "is from another cluster",
+    Origin.UNKNOWN: "is from an unknown cluster",
 }
 
 
 @dataclass(frozen=True, slots=True)
 class Kept:
-    """A backup in one location, as the rule sees it. ``key`` identifies it for the caller.
+    """A backup in one location, with the facts that a retention rule needs. ``key`` identifies it to the
+    caller.
 
-    ``taken``: epoch seconds, None if neither name nor manifest has a date. ``recognised``: it contains only
-    backup files. ``busy``: it is being written or copied. ``dirty``: it was taken with --force while others
-    changed the cluster. ``doubted``: a rehearsal of any copy failed. ``backup``: the same for all copies of
-    one backup; None if there is only one.
+    ``taken_at`` is in epoch seconds, or None if neither the name nor the manifest has a date. ``recognised``
+    means that it contains only backup files, and ``busy`` that it is being written or copied. ``dirty`` means
+    that it was taken with --force while the cluster was changing. ``failed_rehearsal`` is set if a rehearsal
+    of any copy failed. ``backup_id`` is the same for all copies of one backup, or None if there is only one.
     """
 
     key: Hashable
@@ -94,7 +96,7 @@ class Kept:
 
 @dataclass(frozen=True, slots=True)
 class Ruling:
-    """Decision for one backup. Each reason is the end of a sentence that starts with the backup's name."""
+    """The decision about one backup. Each reason completes a sentence that starts with the backup's name."""
 
     backup: Kept
     reasons: tuple[str, ...]
@@ -102,7 +104,7 @@ class Ruling:
 
 @dataclass(frozen=True, slots=True)
 class Doomed:
-    """Backups to keep and to remove, newest first; those of unknown age last."""
+    """The backups to keep and to remove, newest first, with those of unknown age last."""
 
     keep: tuple[Ruling, ...] = field(default=())
     delete: tuple[Ruling, ...] = field(default=())
@@ -111,11 +113,14 @@ class Doomed:
 def doomed(sets: Iterable[Kept], rule: Rule, now: float, zone: tzinfo | None = UTC) -> Doomed:
     """Apply the rule to all backups of one location.
 
-    ``now``: epoch seconds. Days and weeks start in ``zone``; None is the local time zone with summer time.
-    The rule counts only complete, verified and clean backups of this cluster, so others never use up a place.
-    Always kept: the last verified backup, backups of any other origin, unrecognised files, backups
-    without a date or with one in the future, doubted ones, and those being written. Incomplete, unverified
-    and dirty backups are removed only if a newer verified one is kept and ``days`` does not protect them.
+    ``now`` is in epoch seconds. Days and weeks start in ``zone``, where None is the local time zone with
+    daylight saving time. The rule only counts complete, verified and clean backups of this cluster, so other
+    backups never use up a slot.
+
+    These are always kept: the last verified backup, backups of any other origin, unrecognised files, backups
+    without a date or with one in the future, those that failed a rehearsal, and those being written.
+    Incomplete, unverified and dirty backups are only removed if a newer verified one is kept and ``days``
+    does not protect them.
     """
     everything = sorted(sets, key=lambda b: (b.taken is not None, b.taken or 0.0), reverse=True)
     reasons: dict[int, list[str]] = {i: _always(b, now) for i, b in enumerate(everything)}
@@ -125,12 +130,12 @@ def doomed(sets: Iterable[Kept], rule: Rule, now: float, zone: tzinfo | None = U
         reasons[proven[0]].append("is the last verified backup")
     for index in ours:
         if rule.empty:
-            reasons[index].append("stays because the rule is empty")
+            reasons[index].append("is kept because the rule is empty")
         elif not proven:
-            reasons[index].append("stays because no clean backup here is verified")
+            reasons[index].append("is kept because no clean backup here is verified")
         elif rule.days and now - _taken(everything[index]) < rule.days * 86400:
             reasons[index].append(f"is younger than {rule.days:g} days")
-    # Only verified backups use up places, and of several copies only one.
+    # Only verified backups use up slots, and several copies of one backup use up only one.
     first = _first_copies(everything, proven)
     distinct = [i for i in proven if first[i] == i]
     candidates = [(i, datetime.fromtimestamp(_taken(everything[i]), zone)) for i in distinct]
@@ -140,7 +145,7 @@ def doomed(sets: Iterable[Kept], rule: Rule, now: float, zone: tzinfo | None = U
         _generations(candidates, getattr(rule, many), name, period, reasons)
     for index in proven:
         if first[index] != index and reasons[first[index]]:
-            reasons[index].append("is another copy of one that stays")
+            reasons[index].append("is another copy of one that is kept")
     # Backups newer than the last verified one may still be verified.
     for index in ours:
         if proven and index < proven[0]:
@@ -151,18 +156,18 @@ def doomed(sets: Iterable[Kept], rule: Rule, now: float, zone: tzinfo | None = U
 
 
 def _counts(backup: Kept) -> bool:
-    """Whether it is reliable: only such backups count for a rule."""
+    """Return whether the backup is verified, complete and clean. A rule only counts such backups."""
     return backup.proven and backup.complete and not backup.dirty
 
 
 def _first_copies(backups: Sequence[Kept], proven: Sequence[int]) -> dict[int, int]:
-    """For each verified one the first copy of the same backup."""
+    """Map the index of each verified backup to the index of the first copy of the same backup."""
     seen: dict[Hashable, int] = {}
     return {i: i if backups[i].backup is None else seen.setdefault(backups[i].backup, i) for i in proven}
 
 
 def _always(backup: Kept, now: float) -> list[str]:
-    """Reasons to keep it regardless of the rule."""
+    """Return the reasons to keep a backup regardless of the rule."""
     reasons = []
     if not backup.recognised:
         reasons.append("contains other files")
@@ -186,7 +191,7 @@ def _generations(
     period: Callable[[datetime], Hashable],
     reasons: dict[int, list[str]],
 ) -> None:
-    """Keep the newest backup of each of the last ``many`` periods that have one."""
+    """Keep the newest backup of each of the last ``period_count`` periods that have one."""
     seen: set[Hashable] = set()
     for index, when in candidates:
         if len(seen) >= many:
@@ -214,14 +219,14 @@ def _taken(backup: Kept) -> float:
 
 def _why(backup: Kept, rule: Rule) -> str:
     if not backup.complete:
-        return "is incomplete, and newer verified ones stay"
+        return "is incomplete, and newer verified ones are kept"
     if not backup.proven:
-        return "is not verified, and newer verified ones stay"
+        return "is not verified, and newer verified ones are kept"
     if backup.dirty:
-        return "is possibly dirty, and newer clean ones stay"
+        return "is possibly dirty, and newer clean ones are kept"
     wanted = [
         f"the {rule.count} newest" if rule.count else "",
-        f"those of {rule.days:g} days" if rule.days else "",
+        f"those of the last {rule.days:g} days" if rule.days else "",
         *(f"the {n} {name}" for name in ("daily", "weekly", "monthly") if (n := getattr(rule, name))),
     ]
-    return f"is none of {' or '.join(w for w in wanted if w)}"
+    return f"is not among {' or '.join(w for w in wanted if w)}"

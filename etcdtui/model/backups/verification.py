@@ -18,14 +18,16 @@ IDENTITY: Final = "identity"
 OPENSHIFT: Final = "openshift"
 """Name of the check for the OpenShift cluster ID in the snapshot; absent if the snapshot has none."""
 ADDED_DIGEST: Final = "added digest"
-"""Name of the digest's check in a copy of a database file: it proves nothing about the time before."""
-UNPROVEN: Final = "no digest proves its values, and it lacks the last writes, which were only in the WAL"
+"""Name of the digest check for a copy of a database file. It says nothing about earlier damage."""
+UNPROVEN: Final = "no digest covers its values, and it lacks the last writes, which were only in the WAL"
 RESTORED: Final = "restored"
-"""Name of the check with a rehearsal's result."""
+"""Name of the check that records the result of a rehearsal."""
 
 
 class Outcome(StrEnum):
-    """Outcome of a check. NOT_APPLICABLE: there is nothing to compare with, or a required check failed."""
+    """The outcome of a check. NOT_APPLICABLE means that there is nothing to compare or a required check
+    failed.
+    """
 
     OK = "ok"
     FAILED = "failed"
@@ -33,8 +35,10 @@ class Outcome(StrEnum):
 
 
 class FileKind(StrEnum):
-    """What a database file is. A copy of ``member/snap/db`` has no digest, and may look exactly like a
-    snapshot that lost its own."""
+    """The kind of a database file.
+
+    A copy of ``member/snap/db`` has no digest, and may look exactly like a snapshot that has lost its digest.
+    """
 
     SNAPSHOT = "snapshot"
     COPY = "database-copy"
@@ -43,7 +47,7 @@ class FileKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Check:
-    """Result of one check. ``details``: further sentences."""
+    """The result of one check. ``details`` holds additional messages."""
 
     name: str
     outcome: Outcome
@@ -56,14 +60,16 @@ class Check:
 
     @property
     def whose_unknown(self) -> bool:
-        """Whether the backup's cluster is unknown. The files may still be good: a
-        restore warns and asks for confirmation."""
+        """Whether this check found that the backup's cluster is unknown.
+
+        The files may still be good. A restore warns about it and asks for confirmation.
+        """
         return self.name == IDENTITY and self.outcome is Outcome.NOT_APPLICABLE
 
 
 @dataclass(frozen=True, slots=True)
 class Alarm:
-    """An alarm that was active when the snapshot was taken. ``kind``: as etcdctl prints it."""
+    """An alarm that was active when the snapshot was taken. ``kind`` is spelled as etcdctl prints it."""
 
     member_id: int
     kind: str
@@ -71,10 +77,11 @@ class Alarm:
 
 @dataclass(frozen=True, slots=True)
 class SnapshotFacts:
-    """Cluster facts stored in a snapshot. None: missing or unreadable.
+    """The cluster facts stored in a snapshot. None means missing or unreadable.
 
-    ``revision``: of the last key, as in ``snapshot status``. ``entries``: entries of all buckets, called keys
-    by etcdctl up to 3.5. ``live_keys``: existing user keys, called keys by 3.6 and newer.
+    ``revision`` is that of the last key, as in ``snapshot status``. ``entries`` counts the entries of all
+    buckets, which etcdctl up to 3.5 calls keys. ``live_keys`` counts the existing user keys, which 3.6 and
+    newer call keys.
     """
 
     revision: int
@@ -86,7 +93,8 @@ class SnapshotFacts:
     free_pages: int = 0
     revisions: int = 0  # entries of the key bucket: live and old revisions, and tombstones
     tombstones: int = 0
-    raised: bool = False  # a restore raised the revision: its marker is in the key bucket, but is not a key
+    # A restore bumped the revision. Its marker is in the key bucket, but is not a key.
+    raised: bool = False
     compacted: int | None = None  # last compacted revision
     compacting: int | None = None  # revision of an unfinished compaction
     consistent_index: int | None = None
@@ -104,29 +112,29 @@ class SnapshotFacts:
     roles: int = 0
     openshift: ClusterVersion = field(default_factory=ClusterVersion)
     etcd_hash: int | None = None  # CRC-32C as ``snapshot status`` prints it; None if not requested
-    may_be_encrypted: bool = False  # False is certain, and saves reading the values
+    may_be_encrypted: bool = False  # if False, the values need not be read
 
     @property
     def last_revision(self) -> int:
-        """First revision of an etcd restored from it: a compaction can be newer than all remaining keys."""
+        """The revision that a restored etcd starts at. A compaction can be newer than all remaining keys."""
         return max(self.revision, self.compacted or 0, self.compacting or 0)
 
     @property
     def sentences(self) -> tuple[tuple[str, str], ...]:
-        """Facts that no check covers: title and text."""
+        """The facts that no check covers, as pairs of title and text."""
         raft = [f"term {self.term}" if self.term is not None else ""]
         raft.append(f"consistent index {grouped(self.consistent_index)}" if self.consistent_index else "")
         raft.append(f"voters {self._named(self.voters)}" if self.voters else "")
         raft.append(f"learners {self._named(self.learners)}" if self.learners else "")
         history = f"compacted up to revision {grouped(self.compacted)}" if self.compacted else "not compacted"
         if self.compacting is not None and self.compacting > (self.compacted or 0):
-            history += f", and up to {grouped(self.compacting)} not to its end"
-        history += "; a restore has raised the revision" if self.raised else ""
+            history += f", with an unfinished compaction up to {grouped(self.compacting)}"
+        history += "; a restore has bumped the revision" if self.raised else ""
         users = f"{counted(self.users, 'user')}, {counted(self.roles, 'role')}"
         live, entries = grouped(self.live_keys), grouped(self.entries)
         named = (
-            ("keys", f"{live} live, as etcdctl from 3.6 on counts; {entries} as it counts up to 3.5"),
-            ("raft", ", ".join(filter(None, raft)) or "it does not tell"),
+            ("keys", f"{live} live (as etcdctl 3.6 and newer counts), {entries} entries (up to 3.5)"),
+            ("raft", ", ".join(filter(None, raft)) or "not recorded"),
             ("history", f"{history}; {counted_grouped(self.tombstones, 'tombstone')}"),
             ("leases", grouped(self.leases)),
             ("auth", f"{'on' if self.auth else 'off'}; {users}"),
@@ -137,8 +145,8 @@ class SnapshotFacts:
 
     @property
     def alarm_sentences(self) -> tuple[str, ...]:
-        """Alarms that were active."""
-        return tuple(f"{alarm.kind} of {self._named((alarm.member_id,))}" for alarm in self.alarms)
+        """A description of each alarm that was active."""
+        return tuple(f"{alarm.kind} on {self._named((alarm.member_id,))}" for alarm in self.alarms)
 
     def _named(self, ids: Iterable[int]) -> str:
         labels = {member.id: member.label for member in self.members}
@@ -162,7 +170,7 @@ class Proof:
 
     @property
     def unsealed(self) -> bool:
-        """Whether it may be a copy of a database file, and lacks nothing but a digest."""
+        """Whether the file may be a copy of a database file, and lacks nothing but a digest."""
         return self.kind is not FileKind.SNAPSHOT and not self.failed and not self.good
 
     @property
@@ -180,7 +188,7 @@ class Proof:
         if self.good and self.facts is not None:
             facts = self.facts
             return (
-                f"{self.name} is good: checksum and structure are right, revision {grouped(facts.revision)}, "
+                f"{self.name} is good: checksum and structure are valid, revision {grouped(facts.revision)}, "
                 f"{counted_grouped(facts.live_keys, 'live key')}, members "
                 f"{listed([member.label for member in facts.members])}."
             )
@@ -189,20 +197,20 @@ class Proof:
             if self.kind is FileKind.COPY_OR_CUT:
                 what, then = "or a snapshot that lost its digest", "If it is a copy, it"
             return (
-                f"{self.name} is a copy of etcd's database file, {what}: its structure is intact, but no "
-                f"digest proves its values. {then} can be restored: by "
-                f"{name_command('restore --dry-run --backup FILE')}, "
-                "or outside OpenShift by etcdutl snapshot restore --skip-hash-check."
+                f"{self.name} is a copy of etcd's database file, {what}. Its structure is intact, but no "
+                f"digest covers its values. {then} can be restored, outside OpenShift with etcdutl snapshot "
+                "restore --skip-hash-check. To plan a restore on OpenShift, run: "
+                f"{name_command('restore --dry-run --backup FILE')}"
             )
         return bad_verdict(self.name, self.checks)
 
 
 @dataclass(frozen=True, slots=True)
 class ResourcesProof:
-    """Verification result of the second file, the resources of the static pods.
+    """The verification result of the resources file, which holds the resources of the static pods.
 
-    ``revisions``: (static pod, revision) from the folder names. ``restore_pod``: whether it
-    contains the pod that a restore starts.
+    ``revisions`` pairs each static pod with the revision in its directory name. ``has_restore_pod`` says
+    whether the file contains the pod that a restore starts.
     """
 
     name: str
@@ -212,7 +220,7 @@ class ResourcesProof:
     revisions: tuple[tuple[str, int], ...] = ()
     restore_pod: bool = False
     files: int = 0
-    unpacked: int = 0  # bytes
+    unpacked: int = 0
 
     @property
     def good(self) -> bool:
@@ -227,7 +235,7 @@ class ResourcesProof:
 
 
 def all_passed(checks: Iterable[Check]) -> bool:
-    """Whether there are checks and all of them passed."""
+    """Return whether there are checks and all of them passed."""
     outcomes = [check.outcome for check in checks]
     return bool(outcomes) and all(outcome is Outcome.OK for outcome in outcomes)
 
@@ -241,23 +249,23 @@ def bad_verdict(name: str, checks: Iterable[Check]) -> str:
 
 
 def counted_grouped(number: int, one: str) -> str:
-    """For example: 18 442 107 live keys."""
+    """Format a count with thousands separators, such as "18,442,107 live keys"."""
     return f"{grouped(number)} {one if number == 1 else one + 's'}"
 
 
 def openshift_check(found: ClusterVersion) -> tuple[Check, ...]:
-    """Check result with the snapshot's OpenShift cluster; empty if the snapshot has none."""
+    """Return the check that records the snapshot's OpenShift cluster, or no check if it has none."""
     return (Check(OPENSHIFT, Outcome.OK, f"Taken from {found}."),) if found.cluster_id else ()
 
 
 def behind(own: int, live_revision: int) -> str:
-    """Sentence with the number of writes (revisions) that a snapshot is behind the running cluster."""
+    """Describe how many writes (revisions) a snapshot is behind the running cluster."""
     revisions = f"revision {grouped(own)}, live {grouped(live_revision)}"
     if own == live_revision:
-        return f"Nothing was written since: {revisions}."
+        return f"Nothing has been written since: {revisions}."
     if own < live_revision:
         return f"{in_revisions(live_revision - own)} behind: {revisions}."
     return (
         f"{in_revisions(own - live_revision)} AHEAD of the running cluster: {revisions}. "
-        "The cluster was restored from something older, or the snapshot is of another one."
+        "The cluster was restored to an older state, or the snapshot is from another cluster."
     )
