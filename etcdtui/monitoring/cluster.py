@@ -1,4 +1,4 @@
-"""Facade of one monitored cluster: gives out views of it, runners for its hosts, and its API."""
+"""The facade of one monitored cluster, which provides views, runners for its hosts, and its API."""
 
 from __future__ import annotations
 
@@ -47,8 +47,11 @@ HEALTH_TIMEOUT = 30.0  # seconds
 
 
 class Cluster:
-    """Watches in threads from ``start`` to ``close``; every other call is safe from any thread.
-    ``explain_lock`` adds what is known of the run behind a host's lock; it may read files."""
+    """Monitors a cluster in background threads from ``start`` until ``close``. All other methods are
+    thread-safe.
+
+    ``explain_lock`` adds what is known about the run that holds a host's lock. It may read files.
+    """
 
     def __init__(
         self,
@@ -76,30 +79,30 @@ class Cluster:
         memory = Memory(path_of(state, config.inventory_name), config.api_cluster)
         self._watched = WatchList(config, self._state, memory, self._ways, self._places, explain_lock)
         self._selector = self._watched.selector
-        # Not in the watch list, whose rounds procedures wait for.
+        # It is kept out of the watch list, because procedures wait for the polls of those watchers.
         self._prometheus = PrometheusWatcher(config, self._state, self._objects.get)
         self._profiling = threading.Lock()
 
     def start(self, on_change: Callable[[], None] = lambda: None) -> None:
-        """Start watching. Returns at once; ``on_change`` is called from other threads."""
+        """Start monitoring and return immediately. ``on_change`` is called from other threads."""
         self._state.listen(on_change)
         self._watched.start()
 
     def keep_diagnosing(self) -> None:
-        """From now on, views have the diagnoses of unhealthy members, and the profile of a slow cluster."""
+        """Start adding diagnoses of unhealthy members, and a profile of a slow cluster, to the views."""
         self._watched.watch(DiagnosisWatcher(self._state, self))
         self._watched.watch(ProfileWatcher(self._state, self.profile))
 
     def follow_prometheus(self) -> None:
-        """From now on, views have what OpenShift's monitoring recorded, or why they do not."""
+        """Start adding what OpenShift's monitoring has recorded, or why it is unavailable, to the views."""
         self._prometheus.start()
 
     def look_back(self, seconds: float) -> None:
-        """Choose the span of time that is read from Prometheus, 0 for none; returns at once."""
+        """Set how many seconds of history to read from Prometheus, or 0 for none. Returns immediately."""
         self._prometheus.look_back(seconds)
 
     def close(self) -> None:
-        """Close every watcher and connection; calls under way end with an error."""
+        """Close every watcher and connection. Calls in progress fail with an error."""
         self._watched.close()
         self._prometheus.close()
         for way in self._ways.all():
@@ -115,12 +118,15 @@ class Cluster:
         return self._clock()
 
     def refresh(self) -> None:
-        """Query every source and backup location now, also hosts that are in a pause after a failure."""
+        """Poll every source and backup location now, including hosts that are backing off after a failure."""
         self._ask(lambda watcher: True)
         self._prometheus.poke()
 
     def _ask(self, chosen: Callable[[Watcher], bool]) -> Mapping[object, float]:
-        """Start a round of the chosen watchers; returns those worth waiting for, with the times of asking."""
+        """Make the watchers that ``should_poll`` selects poll now.
+
+        Return the watchers that are worth waiting for, each with the time of the request.
+        """
         for way in self._ways.all():
             way.reconnect()
         asked = {watcher: watcher.poke() for watcher in self._watched.all() if chosen(watcher)}
@@ -129,7 +135,7 @@ class Cluster:
         return {watcher: at for watcher, at in asked.items() if watcher.name not in dark}
 
     def look_again(self, timeout: float) -> ClusterView:
-        """Query every source except backup locations and wait, at most ``timeout`` seconds, for answers."""
+        """Poll every source except the backup locations, and wait up to ``timeout`` seconds for them."""
         end = time.monotonic() + timeout
         self._watched.wait_for_names(min(NAMED, timeout / 2))
         self.wait(begun, timeout / 2)
@@ -138,30 +144,32 @@ class Cluster:
         return self.view()
 
     def look_at_places(self, timeout: float = 0.0) -> ClusterView:
-        """List the backups of every location again and wait for the lists, at most ``timeout`` seconds.
+        """List the backups in every location again, and wait up to ``timeout`` seconds for the listings.
 
-        The API is queried too where it answers: a node may have been cordoned a moment ago.
+        The API is polled too if it is responding, because a node may just have been cordoned.
         """
         end = time.monotonic() + timeout
         kinds = (HostWatcher,) if self.view().api.problem else (HostWatcher, ApiWatcher)
         asked = self._ask(lambda watcher: isinstance(watcher, kinds) or self._places.lists(watcher))
         self._state.wait_rounds(asked, timeout)
-        self.wait(places_listed, end - time.monotonic())  # just after the start some could not be listed yet
+        # Right after startup, some locations may not have been listed yet.
+        self.wait(places_listed, end - time.monotonic())
         self._state.wait_rounds(self._ask(self._places.reads), end - time.monotonic())
         return self.view()
 
     def wait(self, settled: Callable[[ClusterView], bool], timeout: float) -> ClusterView:
-        """Block until the view is ``settled``, at most ``timeout`` seconds."""
+        """Block until the view meets ``condition``, for at most ``timeout`` seconds."""
         return self._state.wait(settled, timeout)
 
     def examine(self, member_id: int, hear: Callable[[Probe], None]) -> Probe:
-        """Probe a member, as ``Examiner.examine`` describes."""
-        from etcdtui.monitoring.member_probe import Examiner  # not needed at the start
+        """Probe a member. See ``MemberProber.probe_member``."""
+        # imported late to speed up startup
+        from etcdtui.monitoring.member_probe import Examiner
 
         return Examiner(self, self._selector.usable, self._clock, self.profile).examine(member_id, hear)
 
     def profile(self) -> None:
-        """Put a new profile into the view. Blocks; callers at about the same time share one."""
+        """Take a profile and add it to the view. Blocks. Callers at about the same time share one profile."""
         from etcdtui.monitoring.profiler import take_profile
 
         asked = self._clock()
@@ -171,7 +179,7 @@ class Cluster:
                 self._state.set_profile(take_profile(self, self._selector.usable(), self._clock))
 
     def read_audit(self) -> None:
-        """Put the ends of the API servers' audit logs into the view. Blocks."""
+        """Read the most recent entries of the API servers' audit logs into the view. Blocks."""
         from etcdtui.monitoring.profiler import read_audit
 
         self._state.set_audit(read_audit(self, self._clock))
@@ -182,11 +190,14 @@ class Cluster:
     # connections
 
     def runner(self, host: str) -> HostWay:
-        """Raises ConfigError for an unknown host. Waits, just after the start, for the hosts' names."""
+        """Return the transport to a host. Raises ConfigError if the host is unknown.
+
+        Right after startup, this waits until the hosts' names are known.
+        """
         self._watched.wait_for_names()
         way = self._ways.find(self._watched.roster.kept(host))
         if way is None:
-            raise ConfigError(f"No host is called {host!r} in cluster {self.name}.")
+            raise ConfigError(f"Cluster {self.name} has no host named {host!r}.")
         return way
 
     def layout_of(self, host: str) -> Layout:
@@ -194,32 +205,42 @@ class Cluster:
         return known.layout if known else self.config.layout
 
     def looking_layout(self, host: str, *, etcd: bool = False) -> Layout:
-        """The layout for commands that read the host, or query ``etcd``: they may run in etcd's own pod."""
+        """Return the layout for commands that read the host or, with ``etcd``, that query etcd.
+
+        Such commands may run inside the etcd pod.
+        """
         way = self.runner(host)
         return way.asking if etcd else way.looking
 
     def open_host(self, host: str) -> Reach:
-        """Give commands access to the host itself, by a debug pod where only the API reaches it. Blocks;
-        raises Forbidden, naming the missing permission, and Unreachable and its subclasses."""
+        """Give commands access to the host itself, using a debug pod if only the API can reach it. Blocks.
+
+        Raises Forbidden, which names the missing permission, or Unreachable or one of its subclasses.
+        """
         way = self.runner(host)
         way.open()
         self._ask(lambda watcher: isinstance(watcher, HostWatcher))
         return way.reach
 
     def shut_hosts(self) -> None:
-        """Delete every debug pod that ``open_host`` created. Raises as the API does."""
+        """Delete every debug pod that ``open_host`` created. Raises the API's errors."""
         self._ways.shut()
 
     def etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
-        """A host other than ``avoid`` with etcdctl, and its command prefix. Raises Unreachable."""
+        """Return a host other than ``avoid`` that has etcdctl, and its command prefix. Raises Unreachable."""
         return self._selector.etcdctl(avoid)
 
     def objects(self) -> Api:
-        """The Kubernetes API, logged in. Raises ConfigError where none is configured, and as ``Api.load``."""
+        """Return the logged-in Kubernetes API client.
+
+        Raises ConfigError if no API is configured, and the errors of ``Api.load``.
+        """
         return self._objects.get()
 
     def canonical_health(self) -> tuple[str, str, str]:
-        """Host, ``etcdctl endpoint health`` as typed by hand, and its raw output. Blocks."""
+        """Run ``etcdctl endpoint health``. Return the host, the command as a user would type it, and its raw
+        output.
+        """
         query_host = self._selector.chosen()
         layout = self.looking_layout(query_host.host, etcd=True)
         done = query_host.runner.run(article_health(layout), timeout=HEALTH_TIMEOUT)
@@ -229,7 +250,7 @@ class Cluster:
     def open_contents(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool]
     ) -> AbstractContextManager[Contents | ListedKeys]:
-        """The keys of the running cluster. Blocks; raises as ``open_live``."""
+        """Open the keys of the running cluster. Blocks, and raises the errors of ``open_live_contents``."""
         from etcdtui.monitoring.live_snapshot import open_live
 
         return open_live(self._selector.chosen(), self.view(), progress, cancelled)
@@ -237,16 +258,16 @@ class Cluster:
     def measure_space(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool]
     ) -> Space:
-        """What fills the database. Blocks; raises as ``measure_live``."""
+        """Measure what fills the database. Blocks, and raises the errors of ``measure_live_space``."""
         from etcdtui.monitoring.live_snapshot import measure_live
 
         return measure_live(self._selector.chosen(), self.view(), progress, cancelled)
 
     def unknown_host_keys(self) -> Sequence[HostKeyUnknown]:
-        """Host keys that are in no known_hosts file."""
+        """Return the host keys that are not in any known_hosts file."""
         return self._watched.keys.unknown()
 
     def trust(self, key: HostKeyUnknown) -> None:
-        """Write a host key to known_hosts after the user compared its fingerprint, and reconnect."""
+        """Add a host key to known_hosts once the user has checked its fingerprint, and reconnect."""
         self._watched.keys.trust(key, self._watched.roster.host, self.config.ssh)
         self.refresh()

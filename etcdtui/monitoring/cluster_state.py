@@ -1,6 +1,6 @@
-"""Shared state: every watcher writes its results here, and views are made from it.
+"""The shared state that every watcher writes its results to, and that views are built from.
 
-One lock, held only for dictionary work; nothing that can block happens under it.
+A single lock protects it. The lock is held only to update dictionaries, never for anything that can block.
 """
 
 from __future__ import annotations
@@ -25,14 +25,14 @@ from etcdtui.model.problems import Problem
 from etcdtui.model.readings import Reading
 from etcdtui.monitoring.figure_history import record
 
-WAYS = 10  # round trips to a host that are kept
+WAYS = 10  # kept for each host
 
 log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterSettings:
-    """Settings that are constant while a cluster is watched."""
+    """The settings that stay constant while a cluster is monitored."""
 
     name: str
     read_only: bool
@@ -41,7 +41,7 @@ class ClusterSettings:
 
 
 class ClusterState:
-    """Mutable state behind a lock. ``clock`` gives epoch seconds."""
+    """Mutable state behind a lock. ``clock`` returns epoch seconds."""
 
     def __init__(self, constants: ClusterSettings, clock: Callable[[], float] = time.time) -> None:
         self.clock = clock
@@ -66,7 +66,8 @@ class ClusterState:
         self._seen_from: tuple[str, ...] = ()
         self._started = clock()
         self._ways: dict[str, deque[float]] = {}
-        self._rounds: dict[object, float] = {}  # source -> monotonic start of its last finished round
+        # For each source, the monotonic time at which its last completed poll started.
+        self._rounds: dict[object, float] = {}
 
     def listen(self, listener: Callable[[], None]) -> None:
         """Call ``listener``, from any thread, after each change."""
@@ -98,7 +99,7 @@ class ClusterState:
             )
 
     def wait(self, settled: Callable[[ClusterView], bool], timeout: float) -> ClusterView:
-        """Block until ``settled`` or ``timeout`` seconds have passed; returns the view at that moment."""
+        """Block until the view meets ``condition`` or ``timeout`` seconds pass, and return the view."""
         deadline = time.monotonic() + timeout
         while True:
             view = self.view()
@@ -109,14 +110,16 @@ class ClusterState:
                 self._changed.wait(min(left, 0.1))
 
     def way_to(self, host: str) -> float | None:
-        """The shortest of the last round trips to ``host``, in seconds: network latency without queueing."""
+        """Return the shortest recent round trip to ``host`` in seconds, which is the latency without
+        queueing.
+        """
         with self._lock:
             return min(self._ways.get(host, ()), default=None)
 
     # written by watchers
 
     def add_host(self, name: str, address: str) -> bool:
-        """Returns False if the host is known already, by name or as another host's node."""
+        """Add a host. Return False if it is already known, by name or as another host's node."""
         with self._lock:
             if name in self._hosts or any(host.node == name for host in self._hosts.values()):
                 return False
@@ -125,7 +128,7 @@ class ClusterState:
         return True
 
     def merge_host(self, name: str, kept: str) -> None:
-        """Record that the node ``name`` is the host ``kept``, and drop it as a host of its own."""
+        """Record that the node ``name`` is the host ``canonical_name``, and drop its separate entry."""
         with self._lock:
             self._hosts.pop(name, None)
             host = self._hosts.get(kept)
@@ -140,7 +143,7 @@ class ClusterState:
         self._tell()
 
     def host_answered(self, name: str, seconds: float) -> None:
-        """Record a round trip to ``host``: news for the listener only if it had not answered before."""
+        """Record a round trip to a host. The listener is notified only if the host was not up before."""
         now, news = self.clock(), False
         with self._lock:
             self._ways.setdefault(name, deque(maxlen=WAYS)).append(seconds)
@@ -151,7 +154,7 @@ class ClusterState:
         self._tell(news)
 
     def host_silent(self, name: str, problem: Problem) -> None:
-        """Record that ``host`` did not return the byte."""
+        """Record that the host did not respond to a ping."""
         now = self.clock()
         self.host(name, lambda host: replace(host, link=host.link.failed(problem, now)))
 
@@ -161,12 +164,12 @@ class ClusterState:
                 before = self._endpoints[url]
                 after = self._endpoints[url] = change(before)
                 if (problem := after.status.problem) != before.status.problem:
-                    log.info("etcd at %s: %s", url, problem or "answers again", extra={"about": url})
+                    log.info("etcd at %s: %s", url, problem or "responding again", extra={"about": url})
                 self._history = record(self._history, self._members.value, before, after, self.clock())
         self._tell()
 
     def set_endpoints(self, urls: Iterable[str]) -> tuple[set[str], set[str]]:
-        """Replace the set of watched endpoints; returns the added and the removed ones."""
+        """Replace the set of monitored endpoints, and return the added and the removed ones."""
         wanted = list(dict.fromkeys(urls))
         with self._lock:
             gone = set(self._endpoints) - set(wanted)
@@ -183,7 +186,9 @@ class ClusterState:
         self._tell()
 
     def suppose_members(self, supposed: MemberList, at: float | None = None) -> None:
-        """Set a provisional list, from an earlier run (``at``) or a host, until a member gives its own."""
+        """Set a member list from an earlier run or from a host, to be used until a member reports the real
+        one.
+        """
         with self._lock:
             if not self._told:
                 self._members = Reading(supposed, at)
@@ -191,30 +196,30 @@ class ClusterState:
 
     @property
     def members_told(self) -> bool:
-        """Whether a member has given the list in this run."""
+        """Whether a member has reported the member list during this run."""
         with self._lock:
             return self._told
 
     def api(self, facts: ApiFacts) -> None:
-        log.info("the API answers", extra={"about": "api"})
+        log.info("the API is responding", extra={"about": "api"})
         with self._lock:
             self._api = self._api.good(facts, self.clock())
         self._tell()
 
     def api_failed(self, problem: Problem) -> None:
-        log.info("the API fails: %s", problem, extra={"about": "api"})
+        log.info("the API request failed: %s", problem, extra={"about": "api"})
         with self._lock:
             self._api = self._api.failed(problem, self.clock())
         self._tell()
 
     def stored_openshift(self, found: ClusterVersion) -> None:
-        """OpenShift's cluster ID and release as stored in etcd, or remembered from an earlier run."""
+        """Set OpenShift's cluster ID and release, as stored in etcd or saved by an earlier run."""
         with self._lock:
             self._stored_openshift = found
         self._tell()
 
     def set_probe(self, member_id: int, probe: Probe | None) -> None:
-        """Record the probe of a member, or forget it."""
+        """Record the probe of a member, or remove it if ``probe`` is None."""
         with self._lock:
             others = {one: kept for one, kept in self._probes.items() if one != member_id}
             self._probes = others if probe is None else {**others, member_id: probe}
@@ -240,15 +245,16 @@ class ClusterState:
         self._tell()
 
     def place_found(self, place: Location, sets: tuple[BackupCopy, ...]) -> None:
-        """Record the backups in ``place``. An unchanged list is no news for the listener."""
+        """Record the backups in a location. The listener is not notified if nothing has changed."""
         with self._lock:
             seen = self._places.get(place, LocationView(place))
-            # Unchanged lists keep their tuple, whose identity is a cache key: nothing is joined again.
+            # An unchanged listing keeps its tuple, whose identity is a cache key, so nothing is regrouped.
             same = seen.sets.value == sets
             kept = seen.sets.value if same and seen.sets.value is not None else sets
             self._places[place] = replace(seen, sets=seen.sets.good(kept, self.clock()))
         if not same:
-            _ = self.view().known_backups  # joined in this thread, so that the screen finds it cached
+            # Fill the cache in this thread, so that the UI does not have to.
+            _ = self.view().known_backups
         self._tell(not same or seen.sets.problem is not None)
 
     def place_failed(self, place: Location, problem: Problem) -> None:
@@ -258,14 +264,14 @@ class ClusterState:
         self._tell()
 
     def query_host(self, host: str, usable: int) -> None:
-        """Record the host through which etcd is queried, and how many could be used."""
-        log.info("etcd is asked through %s", host or "no host", extra={"about": "query host"})
+        """Record the host through which etcd is queried, and how many hosts could be used for that."""
+        log.info("etcd is queried via %s", host or "no host", extra={"about": "query host"})
         with self._lock:
             self._speaking, self._voices = host, usable
         self._tell()
 
     def seen_from(self, hosts: tuple[str, ...]) -> None:
-        """Record the hosts from which the present problem was checked."""
+        """Record the hosts from which the current problem was checked."""
         with self._lock:
             if hosts == self._seen_from:
                 return
@@ -273,28 +279,28 @@ class ClusterState:
         self._tell()
 
     def source_here(self, source: object) -> None:
-        """Register ``source``, so that ``wait_rounds`` waits for it."""
+        """Register ``source``, so that ``wait_for_polls`` waits for it."""
         with self._lock:
             self._rounds.setdefault(source, float("-inf"))
 
     def round_done(self, source: object, began: float) -> None:
-        """``source`` finished a round that began at monotonic time ``began``."""
+        """Record that ``source`` finished a poll that started at the monotonic time ``started_at``."""
         with self._changed:
             self._rounds[source] = began
             self._changed.notify_all()
 
     def source_gone(self, source: object) -> None:
-        """Remove ``source``, so that ``wait_rounds`` does not wait for it."""
+        """Remove ``source``, so that ``wait_for_polls`` does not wait for it."""
         with self._changed:
             self._rounds.pop(source, None)
             self._changed.notify_all()
 
     def wait_rounds(self, asked: Mapping[object, float], timeout: float) -> bool:
-        """Wait until every source finished a round begun after the monotonic time at which it was ``asked``;
-        False after ``timeout``.
+        """Wait until every source has finished a poll that started after its monotonic time in
+        ``requested_at``.
 
-        Waits also for sources that have not finished any round yet, but not for those that are removed
-        meanwhile.
+        Return False after ``timeout`` seconds. Sources that have not finished any poll yet are waited for
+        too, but sources that are removed in the meantime are not.
         """
         deadline = time.monotonic() + timeout
         with self._changed:

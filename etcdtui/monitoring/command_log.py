@@ -1,4 +1,4 @@
-"""Log of every command run on a host, with its result, for the command log screen."""
+"""A log of every command that was run on a host, with its result, for the command log screen."""
 
 from __future__ import annotations
 
@@ -16,17 +16,17 @@ from etcdtui.remote.runner import Completed, Runner, Stream
 from etcdtui.text import command_line
 
 KEPT = 500
-REASON = 400  # longest reason that is kept, in characters
+REASON = 400
 
 log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
 class CommandRecord:
-    """An executed command. ``title``: the command with each script replaced by its name.
+    """A command that was run. ``title`` is the command with each script replaced by its name.
 
-    ``at``: epoch seconds. ``seconds`` is None while it runs; ``status`` is None while it runs and if no exit
-    code was received. ``error``: reason of a failure.
+    ``at`` is in epoch seconds. ``seconds`` is None while the command is running. ``status`` is None while it
+    is running, and if no exit code was received. ``error`` is the reason for a failure.
     """
 
     number: int
@@ -37,12 +37,13 @@ class CommandRecord:
     status: int | None = None
     seconds: float | None = None
     error: str = ""
-    reads: bool = False  # the command only reads
-    times: int = 1  # consecutive failures for the same reason; this record is the last of them
+    reads: bool = False
+    # Consecutive failures with the same reason. This record is the last of them.
+    times: int = 1
 
 
 class CommandLog:
-    """The last commands, oldest first. Safe from any thread."""
+    """The most recent commands, oldest first. Thread-safe."""
 
     def __init__(
         self, clock: Callable[[], float] = time.time, monotonic: Callable[[], float] = time.monotonic
@@ -50,8 +51,8 @@ class CommandLog:
         self._clock, self._monotonic = clock, monotonic
         self._lock = threading.Lock()
         self._records: dict[int, CommandRecord] = {}
-        self._began: dict[int, float] = {}  # monotonic start of the running ones
-        self._failed: dict[tuple[str, str], int] = {}  # number of the last failure, by host and command
+        self._began: dict[int, float] = {}  # monotonic, for running commands
+        self._failed: dict[tuple[str, str], int] = {}  # record numbers, by host and command
         self._count = 0
 
     def records(self) -> Sequence[CommandRecord]:
@@ -59,7 +60,7 @@ class CommandLog:
             return tuple(self._records.values())
 
     def began(self, host: str, argv: Sequence[str]) -> int:
-        """Record the start of a command; returns its number."""
+        """Record the start of a command, and return its number."""
         with self._lock:
             self._count += 1
             number = self._count
@@ -72,7 +73,7 @@ class CommandLog:
             return number
 
     def ended(self, number: int, status: int | None, error: str = "") -> None:
-        """Record the end of a command. Only the first end counts."""
+        """Record that a command has finished. Only the first call for a command counts."""
         with self._lock:
             began, record = self._began.pop(number, None), self._records.get(number)
             if began is not None and record is not None:
@@ -83,7 +84,10 @@ class CommandLog:
             _log_outcome(record)
 
     def _times(self, record: CommandRecord) -> int:
-        """Count repeated failures in one record: a dead host fails each second, and would push out others."""
+        """Merge a failure with the identical one before it, and return the total count.
+
+        An unreachable host fails every second, which would otherwise push all other records out of the log.
+        """
         key = record.host, record.command
         before = self._records.get(self._failed.pop(key, 0))
         if not record.error:
@@ -95,10 +99,15 @@ class CommandLog:
         return before.times + 1
 
     def _forget(self) -> None:
-        """Drop the oldest record that ended, reading commands first; running ones stay, unless all are."""
+        """Drop the oldest finished record, preferring read-only commands.
+
+        A running command is dropped only if all commands are running.
+        """
         ended = [n for n in self._records if n not in self._began]
         read = (n for n in ended if self._records[n].reads)
-        oldest = next(read, next(iter(ended), next(iter(self._records))))
+        oldest = next(read, None)
+        if oldest is None:
+            oldest = ended[0] if ended else next(iter(self._records))
         record = self._records.pop(oldest)
         self._began.pop(oldest, None)
         if self._failed.get((record.host, record.command)) == oldest:
@@ -140,7 +149,7 @@ class LoggedRunner:
 
 
 class _LoggedStream:
-    """A Stream that logs its end: when it breaks or is closed. A timeout does not end it."""
+    """A Stream that logs when it breaks or is closed. A timeout does not end it."""
 
     def __init__(self, inner: Stream, ended: Callable[[int | None, str], None]) -> None:
         self._inner = inner

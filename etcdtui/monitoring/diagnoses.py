@@ -1,4 +1,4 @@
-"""Probes of unhealthy members and profiles of a slow cluster, which give a view its diagnoses."""
+"""Probes unhealthy members and profiles a slow cluster, so that views contain diagnoses."""
 
 from __future__ import annotations
 
@@ -18,11 +18,12 @@ from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.readiness import hosts_read
 from etcdtui.monitoring.watchers.watcher import Watcher
 
-LONGEST = 30.0  # seconds; a probe ends by itself before that
-SOONEST = 3.0  # seconds after a failure until its first probe: an etcd that is ending looks as if it hangs
-AGAIN = 20.0  # longest pause between the probes of a member, seconds
-# Longest pauses after profiles that found nothing, in seconds: with strong signs of slowness, and with mild
-# ones, which a large cluster always has.
+LONGEST = 30.0  # seconds; a probe times out by itself before this
+# An etcd that is shutting down looks hung, so the first probe waits a little after a failure.
+SOONEST = 3.0
+AGAIN = 20.0  # the most seconds between two probes of a member
+# The most seconds to wait after a profile that found nothing: with strong signs of slowness, and with mild
+# signs, which a large cluster always shows.
 IN_VAIN, BUSY = 120.0, 3600.0
 
 
@@ -32,8 +33,10 @@ class Examinable(Protocol):
 
 
 def diagnose_members(cluster: Examinable, timeout: float = LONGEST, also: Iterable[int] = ()) -> ClusterView:
-    """The view with new probes of the unhealthy members and those in ``also``, made in parallel. One that
-    takes longer than ``timeout`` is left out."""
+    """Probe the unhealthy members and ``extra_ids`` in parallel, and return the view with the results.
+
+    A probe that takes longer than ``timeout`` is left out.
+    """
     probes: dict[int, Probe] = {}
 
     def probe(member_id: int) -> None:
@@ -50,13 +53,13 @@ def diagnose_members(cluster: Examinable, timeout: float = LONGEST, also: Iterab
 
 
 def _list_unhealthy(view: ClusterView) -> dict[int, bool]:
-    """Whether each of them responds, by ID."""
+    """Return a mapping from each unhealthy member's ID to whether the member responds."""
     fine = (MemberState.LEARNER, MemberState.UNKNOWN)
     return {row.member.id: row.current for row in member_rows(view) if not row.well and row.state not in fine}
 
 
 class DiagnosisWatcher(Watcher):
-    """Keeps a probe of each unhealthy member in the state. A round does not wait for its probes."""
+    """Keeps a current probe of each unhealthy member in the state. A poll does not wait for its probes."""
 
     def __init__(self, state: ClusterState, cluster: Examinable) -> None:
         super().__init__("diagnosis", state)
@@ -71,11 +74,11 @@ class DiagnosisWatcher(Watcher):
         before, self._responds = self._responds, _list_unhealthy(view)
         for member_id, _ in before.items() ^ self._responds.items():
             self._changed[member_id], self._due[member_id] = now, now + SOONEST
-            self.state.set_probe(member_id, None)  # it explains a state that is over
+            self.state.set_probe(member_id, None)  # it explains an earlier state
         self._probing = {one: thread for one, thread in self._probing.items() if thread.is_alive()}
         for member_id in self._responds.keys() - self._probing.keys():
             if now >= self._due[member_id] and hosts_read(view):
-                # A new failure still changes: the pauses grow with its age.
+                # A new failure may still be changing, so the interval grows with its age.
                 self._due[member_id] = now + min(AGAIN, now - self._changed[member_id])
                 thread = threading.Thread(
                     target=self._probe, args=(member_id, now), name="probe", daemon=True
@@ -84,7 +87,7 @@ class DiagnosisWatcher(Watcher):
                 thread.start()
 
     def failed(self, error: EtcdTuiError) -> None:
-        """Nothing can fail: a probe keeps its own errors."""
+        """Do nothing, because a probe records its own errors."""
 
     def _probe(self, member_id: int, began: float) -> None:
         probe = self._cluster.examine(member_id, lambda part: None)
@@ -93,12 +96,12 @@ class DiagnosisWatcher(Watcher):
 
 
 class ProfileWatcher(Watcher):
-    """Keeps a profile in the state while there are signs of slowness."""
+    """Keeps a current profile in the state while there are signs of slowness."""
 
     def __init__(self, state: ClusterState, profile: Callable[[], None]) -> None:
         super().__init__("profile", state)
         self._profile = profile
-        self._ended = -math.inf  # the last profile, monotonic
+        self._ended = -math.inf  # monotonic
         self._pause = AGAIN
         self._found = False
         self._running = threading.Lock()
@@ -113,14 +116,14 @@ class ProfileWatcher(Watcher):
             return
         due = waited >= self._pause or (waited >= IN_VAIN and is_slow_cluster(view))
         if due and hosts_read(view) and self._running.acquire(blocking=False):
-            # Not in the round: a refresh waits for every watcher.
+            # Use a separate thread, because a refresh waits for the poll of every watcher.
             threading.Thread(target=self._take, name="profile", daemon=True).start()
 
     def failed(self, error: EtcdTuiError) -> None:
-        """Nothing can fail: a profile keeps its own errors."""
+        """Do nothing, because a profile records its own errors."""
 
     def _take(self) -> None:
-        from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks  # not needed at the start
+        from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks  # keeps startup fast
         from etcdtui.model.diagnosis.causes import Sure
 
         try:

@@ -1,4 +1,4 @@
-"""Figures that are kept between runs, for trends: usage of the data disks, database sizes, leader changes."""
+"""Samples saved between runs to detect trends in disk usage, database sizes and leader changes."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from pathlib import Path
 
 from etcdtui.monitoring.state_files import write_whole
 
-EVERY = 1800.0  # seconds between two entries
+EVERY = 1800.0  # seconds between two samples
 KEPT = 7 * 86400.0
-Points = tuple[tuple[float, int], ...]  # epoch seconds and the figure, oldest first
+Points = tuple[tuple[float, int], ...]  # (epoch seconds, value), oldest first
 
 
 class DiskHistory:
-    """History of one cluster. Thread-safe; other processes may write the same file."""
+    """The saved samples of one cluster. Thread-safe, and other processes may write to the same file."""
 
     def __init__(self, path: Path, every: float = EVERY, kept: float = KEPT) -> None:
         self._path, self._every, self._kept = path, every, kept
@@ -22,14 +22,16 @@ class DiskHistory:
         self._known: dict[str, Points] | None = None
 
     def note(self, host: str, at: float, used: int) -> Points:
-        """Add a sample, at most one each ``every`` seconds. Returns the history of the host."""
+        """Add a sample unless the last one is less than ``interval`` seconds old. Return all samples for
+        ``key``.
+        """
         with self._lock:
             if self._known is None:
                 self._known = _read(self._path)
             points = self._known.get(host, ())
             if points and 0 <= at - points[-1][0] < self._every:
                 return points
-            # Another process may have written since; samples from the future were taken by a wrong clock.
+            # Another process may have written in the meantime. Samples in the future come from a wrong clock.
             known = _read(self._path)
             earlier = tuple(point for point in known.get(host, points) if at - self._kept < point[0] < at)
             if not earlier or at - earlier[-1][0] >= self._every:
@@ -41,7 +43,7 @@ class DiskHistory:
 
 
 def _read(path: Path) -> dict[str, Points]:
-    """Empty if the file is missing or invalid."""
+    """Load the saved samples. The result is empty if the file is missing or invalid."""
     try:
         told = json.loads(path.read_text(encoding="utf-8"))
         return {

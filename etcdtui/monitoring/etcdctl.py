@@ -1,4 +1,4 @@
-"""Fallback where the gateway pipe cannot be used: the same facts from etcdctl, more slowly."""
+"""Queries a member with etcdctl. This is the slower fallback for when the gateway pipe cannot be used."""
 
 from __future__ import annotations
 
@@ -16,12 +16,14 @@ from etcdtui.model.members import EndpointStatus, MemberList
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.monitoring.hosts.query_host import QueryHost
 
-TIMEOUT = 8.0  # seconds; etcdctl gives up after its own two for each command
+TIMEOUT = 8.0  # seconds; etcdctl's own timeout is 2 s per command
 
 
 @dataclass(frozen=True, slots=True)
 class EtcdctlReading:
-    """One query. ``took`` (seconds) includes etcdctl's own connection set-up, so it is no latency."""
+    """The result of one query. ``duration`` is in seconds and includes connection setup, so it is not a
+    latency.
+    """
 
     status: EndpointStatus
     took: float | None
@@ -30,8 +32,12 @@ class EtcdctlReading:
 
 
 def ask_etcdctl(query_host: QueryHost, url: str) -> EtcdctlReading:
-    """Raises the error for etcdctl's cause (ConnectionRefused, TlsFailed …), and as ``Runner.run``."""
-    # A rollout changes the container's ID minutes before the access to etcd is read again.
+    """Query the status, health and member list of the endpoint at ``url``.
+
+    Raises the error that matches etcdctl's failure, such as ConnectionRefused or TlsFailed, and the errors of
+    ``Runner.run``.
+    """
+    # Avoid the container ID: a rollout changes it minutes before the access details are read again.
     access = query_host.access.client(query_host.sudo).lasting
     completed = query_host.runner.run(commands.endpoint_status_json(access, [url]), timeout=TIMEOUT)
     statuses = answers.endpoint_statuses(completed.out()) if completed.stdout.strip() else {}
@@ -46,11 +52,12 @@ def ask_etcdctl(query_host: QueryHost, url: str) -> EtcdctlReading:
             f"{cause.message if cause else 'no reason given'}.",
             cause.hint if cause else "",
         )
-    took, problem = (
-        _health(query_host, access, url) if status.leader_id and not status.learner else (None, None)
-    )
+    took: float | None = None
+    problem: Problem | None = None
+    if status.leader_id and not status.learner:
+        took, problem = _health(query_host, access, url)
     if not status.leader_id:
-        problem = Problem(Fault.NO_LEADER, "No leader: no read can be confirmed.")
+        problem = Problem(Fault.NO_LEADER, "No leader, so quorum reads are not possible.")
     listed = query_host.runner.run(commands.member_list_json(access, [url]), timeout=TIMEOUT)
     try:
         members = answers.member_list(listed.out()) if listed.ok else None

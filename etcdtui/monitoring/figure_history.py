@@ -1,4 +1,4 @@
-"""Adds what an endpoint has just answered to the history of figures. Pure."""
+"""Adds an endpoint's latest responses to the metric history."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ from etcdtui.model.problems import Fault
 def record(
     history: History, listed: MemberList | None, before: EndpointView, after: EndpointView, now: float
 ) -> History:
-    """Only of listed members: another etcd at a member's address is not that member."""
+    """Return the history with the samples that are new in ``after``.
+
+    Only listed members are recorded, because another etcd at a member's address is not that member.
+    """
     labels = {member.id: member.label for member in listed.members} if listed else {}
     if after.member_id not in labels:
         return history
@@ -34,16 +37,18 @@ def _read_news(
     if reads is not before.reads:
         if reads.problem is not None:
             yield Figure.READ, member, None if reads.problem.fault is Fault.NOT_ASKED else FAILED
-        elif reads.value is not None and after.way is Transport.PIPE:  # etcdctl's time is no latency
+        # etcdctl's time is not a latency
+        elif reads.value is not None and after.way is Transport.PIPE:
             yield Figure.READ, member, reads.value.linearizable
     if status is not None and after.status.at != before.status.at:
         yield Figure.DATABASE, member, status.db_size
-    # Without a window they are of the whole life of the process, not of this moment.
+    # Without a window, the metrics cover the whole lifetime of the process instead of the present.
     if metrics is not None and after.metrics.at != before.metrics.at and metrics.window is not None:
         yield Figure.FSYNC, member, metrics.fsync_p99
         yield Figure.COMMIT, member, metrics.commit_p99
         yield Figure.REQUESTS, member, metrics.requests_per_second
-        # A round trip counts for the peer: else a frozen member would raise all lines but its own.
+        # A round trip is attributed to the peer. Otherwise a frozen member would raise every line but its
+        # own.
         yield from (
             (Figure.PEER, labels[to.member_id], to.p99) for to in metrics.peers if to.member_id in labels
         )

@@ -1,4 +1,4 @@
-"""Connections to a member's HTTP gateway, through the query host."""
+"""Opens connections to a member's HTTP gateway through the query host."""
 
 from __future__ import annotations
 
@@ -11,19 +11,21 @@ from etcdtui.openshift.etcd_pod import is_exec
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
 START = 2.0  # seconds for the pipe's command to start on the host
-START_IN_POD = 8.0  # the same through API server, kubelet and container runtime
-SPLIT_HTTP_PORT = 2381  # OpenShift 4.23 and newer serve HTTP there, and gRPC alone on 2379
+START_IN_POD = 8.0  # the same via the API server, kubelet and container runtime
+SPLIT_HTTP_PORT = 2381  # OpenShift 4.23 and newer serve HTTP here, and only gRPC on 2379.
 
 
 def client_port(url: str) -> int:
-    """The port of a client URL: the only one whose refusal or silence says something about etcd."""
+    """Return the port of a client URL. Only on this port does a refusal or a timeout say something about
+    etcd.
+    """
     return urlsplit(url).port or 2379
 
 
 def gateway_ports(url: str, named: int | None) -> tuple[int, ...]:
-    """Candidate ports of the gateway at ``url``: the client port first, then a port that serves HTTP alone.
+    """Return the ports on which the gateway at ``url`` may listen: the client port, then an HTTP-only port.
 
-    ``named`` is that port from the manifest on the member's own host, if known.
+    ``manifest_port`` is the HTTP-only port from the manifest on the member's own host, if that is known.
     """
     client = client_port(url)
     other = named or (SPLIT_HTTP_PORT if client == 2379 else client)
@@ -31,7 +33,10 @@ def gateway_ports(url: str, named: int | None) -> tuple[int, ...]:
 
 
 def open_pipe(query_host: QueryHost, url: str, port: int | None = None, *, bulk: bool = False) -> GatewayPipe:
-    """Open a connection to the etcd at ``url``, by default on its client port. Raises as ``stream``."""
+    """Open a connection to the etcd at ``url``, by default on its client port.
+
+    Raises the errors of ``Runner.stream``.
+    """
     where, access = urlsplit(url), query_host.access
     address, number = where.hostname or "", port or client_port(url)
     files = {"certificate": access.certificate, "key": access.key, "ca": access.ca}

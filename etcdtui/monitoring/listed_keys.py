@@ -1,6 +1,6 @@
-"""The keys of the running cluster by etcdctl, where no gateway can send a snapshot.
+"""Lists the keys of the running cluster with etcdctl, for when no gateway can send a snapshot.
 
-Up to 3.6 etcd loads the values of a page although it sends none, so pages are as small as those of oc.
+Up to version 3.6, etcd loads the values of a page even if it sends none, so the pages are as small as oc's.
 """
 
 from __future__ import annotations
@@ -14,13 +14,16 @@ from etcdtui.etcd import commands, json_shapes
 from etcdtui.etcd.snapshot.contents import Entry
 from etcdtui.monitoring.hosts.query_host import QueryHost
 
-PAGE = 500  # keys
-TIMEOUT = 30.0  # seconds for one page
+PAGE = 500
+TIMEOUT = 30.0  # seconds
 
 
 @dataclass(frozen=True, slots=True)
 class ListedKeys:
-    """At one revision. A list tells neither sizes nor the order of writes within a transaction."""
+    """The keys at one revision.
+
+    A listing reveals neither sizes nor the order of writes within a transaction.
+    """
 
     entries: tuple[Entry, ...]
     revision: int
@@ -35,13 +38,16 @@ class ListedKeys:
 def list_keys(
     query_host: QueryHost, url: str, progress: Callable[[int, int], None], cancelled: Callable[[], bool]
 ) -> ListedKeys:
-    """Raises Cancelled, CommandFailed, UnexpectedOutput, and as ``Runner.run``."""
+    """List all keys at the current revision, page by page.
+
+    Raises Cancelled, CommandFailed, UnexpectedOutput, and the errors of ``Runner.run``.
+    """
     access = query_host.access.client(query_host.sudo).lasting
     found: dict[bytes, int] = {}
     last, revision, total = b"", 0, 0
     while not cancelled():
         options = ("--from-key", "--keys-only", f"--limit={PAGE}", "--consistency=s", f"--rev={revision}")
-        # Each page begins with the last key of the one before, as far as an argument can hold it.
+        # Each page starts at the previous page's last key, cut off where it cannot be passed as an argument.
         start = last.decode("utf-8", "replace").replace("\ufffd", "\0").partition("\0")[0]
         argv = commands.etcdctl(
             access, "get", *options, "--", start, endpoints=(url,), json=True, timeout="20s"
@@ -54,7 +60,8 @@ def list_keys(
         page = json_shapes.table(json_shapes.load(done.out(), "etcdctl get"), "The list of keys")
         header = json_shapes.table(page.get("header"), "The header of the list of keys")
         revision = revision or json_shapes.number(header.get("revision"), "revision")
-        total, known = total or json_shapes.number(page.get("count"), "count"), len(found)
+        total = total or json_shapes.number(page.get("count"), "count")
+        known = len(found)
         for row in json_shapes.rows(page.get("kvs"), "The list of keys"):
             last, changed = _parse_key(row)
             found[last] = changed
@@ -66,7 +73,7 @@ def list_keys(
             raise UnexpectedOutput(
                 f"etcdctl cannot list the keys after {last[:80]!r}.", "Compare two backups."
             )
-    raise Cancelled("The list of the keys was stopped.")
+    raise Cancelled("Listing the keys was stopped.")
 
 
 def _parse_key(row: object) -> tuple[bytes, int]:
@@ -74,5 +81,5 @@ def _parse_key(row: object) -> tuple[bytes, int]:
     try:
         key = base64.b64decode(json_shapes.word(fields.get("key"), "key"), validate=True)
     except ValueError as error:
-        raise UnexpectedOutput("The list of keys holds a key that is not base64.") from error
+        raise UnexpectedOutput("The list of keys contains a key that is not base64.") from error
     return key, json_shapes.number(fields.get("mod_revision"), "mod_revision")

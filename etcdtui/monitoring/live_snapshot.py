@@ -1,8 +1,8 @@
-"""Reads the data of the running cluster by a snapshot of a follower, which is held here meanwhile.
+"""Reads the data of the running cluster from a temporary local snapshot of a follower.
 
-etcd only copies its file for that, as for a backup, and nothing is written on a host, so it works under
-NOSPACE. Listing the keys instead would make etcd load every value. The snapshot holds secrets: it goes into a
-file without a name, which is gone with this process however that ends.
+As with a backup, etcd only has to copy its file, and nothing is written on a host, so this works during a
+NOSPACE alarm. Listing the keys instead would make etcd load every value. The snapshot contains secrets, so it
+goes into an unnamed file, which disappears with this process however it exits.
 """
 
 from __future__ import annotations
@@ -30,18 +30,21 @@ from etcdtui.refusals import Refusal
 from etcdtui.remote.etcd_pipe import GatewayPipe
 from etcdtui.text import size
 
-PATIENCE = 10.0  # seconds without a byte
-ROOM = 64 << 20  # bytes that stay free on this machine
+PATIENCE = 10.0  # seconds without receiving any data
+ROOM = 64 << 20  # must remain free on this machine
 SNAPSHOT, KEYS = "the snapshot", "the keys"
 
 Progress = Callable[[str, int, int], None]
-"""Receives what is read, and how much of it."""
+"""A callback that receives what is being read, the amount read so far, and the total."""
 
 
 def measure_live(
     query_host: QueryHost, view: ClusterView, progress: Progress, cancelled: Callable[[], bool]
 ) -> Space:
-    """Raises NotAllowed, Cancelled, LocalFault, and the errors of the connection to etcd."""
+    """Measure what fills the running cluster's database.
+
+    Raises NotAllowed, Cancelled, LocalFault, and the errors of the connection to etcd.
+    """
     instead = f"Measure a backup instead: {name_command('space BACKUP')}"
     with _hold_snapshot(query_host, view, progress, cancelled, instead) as path:
         return measure_space(path, partial(progress, KEYS), cancelled)
@@ -51,7 +54,7 @@ def measure_live(
 def open_live(
     query_host: QueryHost, view: ClusterView, progress: Progress, cancelled: Callable[[], bool]
 ) -> Iterator[Contents | ListedKeys]:
-    """Raises as ``measure_live``."""
+    """Open the keys of the running cluster. Raises the same errors as ``measure_live_space``."""
     endpoint = view.best_endpoint()
     if endpoint is not None and not _has_gateway(query_host, endpoint):
         yield list_keys(query_host, endpoint.url, partial(progress, KEYS), cancelled)
@@ -70,15 +73,15 @@ def _hold_snapshot(
 ) -> Iterator[Path]:
     endpoint = view.best_endpoint()
     if endpoint is None or endpoint.status.value is None:
-        raise Unreachable(f"No member of {view.name} responds, so its data cannot be read.", instead)
+        raise Unreachable(f"No member of {view.name} is responding, so its data cannot be read.", instead)
     if not _has_gateway(query_host, endpoint):
         raise NotAllowed(
-            f"etcd's HTTP gateway cannot be used from {query_host.host}, and only it sends a snapshot.",
+            f"A snapshot requires etcd's HTTP gateway, which cannot be used from {query_host.host}.",
             instead,
             code=Refusal.NO_ACCESS,
         )
     expected = endpoint.status.value.db_size
-    with faults("The snapshot cannot be held in the temporary folder"), tempfile.TemporaryFile() as file:
+    with faults("Cannot store the snapshot in the temporary directory"), tempfile.TemporaryFile() as file:
         _check_room(expected)
         with closing(open_pipe(query_host, endpoint.url, endpoint.port or None, bulk=True)) as pipe:
             for piece in decode_snapshot(_download(pipe, cancelled)):
@@ -96,8 +99,9 @@ def _check_room(needed: int) -> None:
     folder = tempfile.gettempdir()
     if (free := shutil.disk_usage(folder).free) < needed + ROOM:
         raise NotAllowed(
-            f"The snapshot needs {size(needed + ROOM)} in {folder} while it is read; {size(free)} are free.",
-            "Name a larger folder in TMPDIR.",
+            f"The snapshot temporarily needs {size(needed + ROOM)} in {folder}, "
+            f"but only {size(free)} is free.",
+            "Set TMPDIR to a directory with more space.",
             code=Refusal.DISK_FULL,
         )
 

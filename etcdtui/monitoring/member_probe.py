@@ -1,7 +1,9 @@
-"""Probe of one member from all hosts at once: each tries the member's ports, and its own host is examined.
+"""Probes one member from all hosts at once. Each host tries the member's ports, and its own host is
+inspected.
 
-The questions are independent. After ``SOON`` seconds the answers suffice if they explain the member. A
-verdict based on silence waits for the rest, up to ``LATE``, because a busy host answers late.
+The checks are independent of each other. After ``QUICK_RESULT_SECONDS``, the results so far are enough if
+they explain the member's state. A diagnosis that rests on missing responses waits for the rest, up to
+``PROBE_TIMEOUT``, because a busy host responds late.
 """
 
 from __future__ import annotations
@@ -34,10 +36,11 @@ from etcdtui.openshift.host.probe_scripts import member_script, try_script
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.runner import Runner
 
-SOON = 4.6  # seconds
+SOON = 4.6
 LATE = 25.0
-FIRST, SECOND = 3, 15  # seconds for a port to answer: at first, and if it took the connection
-ON_HOST = 10  # limit for each program on the member's own host, seconds
+# Seconds for a port to respond: at first, and on a retry if it accepted the connection.
+FIRST, SECOND = 3, 15
+ON_HOST = 10  # seconds for each command on the member's own host
 
 MACHINES = "/apis/machine.openshift.io/v1beta1/namespaces/openshift-machine-api/machines"
 
@@ -52,13 +55,13 @@ class Objects(Protocol):
     def get_list(
         self, path: str, query: Sequence[tuple[str, str]] = ..., timeout: tuple[float, float] = ...
     ) -> list[dict[str, Any]]:
-        """All objects of a kind. Raises EtcdTuiError."""
+        """Return all objects of a kind. Raises EtcdTuiError."""
 
     def get(self, path: str) -> dict[str, Any]:
-        """One object. Raises EtcdTuiError."""
+        """Return one object. Raises EtcdTuiError."""
 
     def text(self, path: str, query: Sequence[tuple[str, str]], timeout: tuple[float, float] = ...) -> str:
-        """A container's log. Raises EtcdTuiError."""
+        """Return a container's log. Raises EtcdTuiError."""
 
 
 class ProbedCluster(Protocol):
@@ -72,16 +75,22 @@ class ProbedCluster(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Examiner:
-    """``query_hosts`` gives the hosts that can query etcd now; ``clock`` gives epoch seconds."""
+    """Probes members.
+
+    ``list_query_hosts`` returns the hosts that can query etcd now, and ``clock`` returns epoch seconds.
+    """
 
     known: ProbedCluster
     query_hosts: Callable[[], Sequence[QueryHost]]
     clock: Callable[[], float] = time.time
-    profile: Callable[[], None] = lambda: None  # puts a new profile into the view
+    profile: Callable[[], None] = lambda: None  # adds a new profile to the view
 
     def examine(self, member_id: int, hear: Hear) -> Probe:
-        """Probe a member; blocks at most ``LATE`` seconds. ``hear`` receives partial results from any thread,
-        and the complete one last. A member that is not in the list gives an empty probe."""
+        """Probe a member, blocking for at most ``PROBE_TIMEOUT`` seconds.
+
+        ``on_progress`` receives partial results from any thread, and the complete result last. The result is
+        empty if the member is not in the list.
+        """
         view = self.known.view()
         members = view.members.value.members if view.members.value else ()
         member = next((m for m in members if m.id == member_id), None)
@@ -91,7 +100,7 @@ class Examiner:
 
 
 class _Round:
-    """One probe. Answers after its end are ignored."""
+    """One run of a probe. Results that arrive after it has finished are ignored."""
 
     def __init__(self, ways: Examiner, view: ClusterView, member: Member, hear: Hear) -> None:
         self._ways, self._known, self._clock, self._hear = ways, ways.known, ways.clock, hear
@@ -100,9 +109,10 @@ class _Round:
         self._targets = _targets(member)
         self._hosts = view.hosts
         node = (self._own.node if self._own else "") or member.name
-        answers = view.api_configured and view.api.problem is None  # else its timeout would be waited for
+        # Skip an API that is down, instead of waiting for its timeout.
+        answers = view.api_configured and view.api.problem is None
         self._node = node if answers and view.holds_name(member) else ""
-        # Beside a dead member there is no time for it: a replacement or a restore may be waiting.
+        # Do not spend time on a profile while a member is down, as a replacement or a restore may be waiting.
         self._slow = is_slow_cluster(view) and all(map(may_run, member_rows(view)))
         self._lock = threading.Lock()
         self._answered = threading.Condition(self._lock)
@@ -126,7 +136,7 @@ class _Round:
             late, spent = self._probe.pending, time.monotonic() - began
             done = replace(self._probe, pending=(), took=spent)
         if late:
-            silent = Problem(Fault.SILENT, f"no answer within {spent:.0f} s")
+            silent = Problem(Fault.SILENT, f"no response within {spent:.0f} s")
             heard = {_OWN, _MACHINE, _LOAD, *(tried.host for tried in done.tries)}
             missed = tuple((word, silent) for word in late if word not in heard)
             own = silent if _OWN in late else done.own_problem
@@ -167,14 +177,19 @@ class _Round:
         except EtcdTuiError as error:
             problem = problem_of(error)
             change = _failed(word, problem)
-        except Exception as error:  # a bug of ours must not end as a traceback on the screen
+        # Our own bugs must not show up as a traceback on the screen.
+        except Exception as error:
             log.exception("examine %s", word)
-            problem = Problem(Fault.ODD, f"Defect in etcdtui: {type(error).__name__}: {error}")
+            problem = Problem(Fault.ODD, f"Bug in etcdtui: {type(error).__name__}: {error}")
             change = _failed(word, problem)
         self._add(change, word)
 
     def _add(self, change: Probe, ended: str = "") -> bool:
-        """Merge answers into the probe; ``ended`` is the question they complete. False after its end."""
+        """Merge a result into the probe. ``finished_check`` names the check that this result completes, if
+        any.
+
+        Return False if the probe has already finished.
+        """
         with self._answered:
             if self._over:
                 return False
@@ -197,8 +212,11 @@ class _Round:
             return True
 
     def _try_twice(self, query_host: QueryHost) -> Probe:
-        """Give a silent port a second try, after showing the first results. It is longer if the port takes
-        connections: a process may answer late, but not the kernel of a host that runs."""
+        """Try the member's ports, report the results, and try again if a port timed out.
+
+        The retry waits longer if the port accepted the connection: a process may respond late, but the kernel
+        of a running host does not.
+        """
         first = self._try(query_host, FIRST)
         late = [t for t in first.tries if t.problem is not None and t.problem.fault is Fault.SILENT]
         if not late or not self._add(first):
@@ -229,7 +247,9 @@ class _Round:
         return Probe(own=own)
 
     def _by_pod(self, host: HostView) -> tuple[ContainerSeen, ...]:
-        """State of etcd's containers from the API, for hosts whose container runtime cannot be reached."""
+        """Return the state of etcd's containers from the API, for a host whose container runtime is
+        inaccessible.
+        """
         api, path = self._known.objects(), f"{PODS}/{pod_on(host.node or host.name)}"
         logs = []
         for query in pod_containers.queries():
@@ -246,7 +266,7 @@ class _Round:
     def _machine(self) -> Probe:
         try:
             items = self._known.objects().get_list(MACHINES, timeout=(1.5, 2.5))
-        except NotFound:  # no Machine API: the hosts are managed by hand
+        except NotFound:  # without a Machine API, the hosts are managed manually
             items = []
         return Probe(machine=parse_machine(items, self._node))
 
@@ -257,14 +277,14 @@ _LOAD = "the load of the hosts"
 
 
 def _failed(word: str, problem: Problem) -> Probe:
-    """The result of a question that failed. An unreachable API is reported elsewhere."""
+    """Return the result of a check that failed. An unreachable API is reported elsewhere."""
     if word == _MACHINE:
         return Probe()
     return Probe(own_problem=problem) if word == _OWN else Probe(unasked=((word, problem),))
 
 
 def _targets(member: Member) -> tuple[tuple[Port, str, int], ...]:
-    """Address and number of the member's client and peer port, from its first URLs."""
+    """Return the address and number of the member's client port and peer port, from its first URLs."""
     found = []
     for port, urls, usual in ((Port.CLIENT, member.client_urls, 2379), (Port.PEER, member.peer_urls, 2380)):
         parts = urlsplit(urls[0]) if urls else None
@@ -274,10 +294,10 @@ def _targets(member: Member) -> tuple[tuple[Port, str, int], ...]:
 
 
 def _why(host: HostView) -> Problem:
-    """The reason why a host cannot try the member's ports."""
+    """Return the reason why a host cannot try the member's ports."""
     if host.link.problem is not None:
         return host.link.problem
     if host.facts.problem is not None:
         return host.facts.problem
-    missing = "; ".join(host.missing) or "there is no openssl, or nobody knows yet how etcd is asked there"
+    missing = "; ".join(host.missing) or "it has no openssl, or its access to etcd is not known yet"
     return Problem(Fault.NO_TOOLS, missing)

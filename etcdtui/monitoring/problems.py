@@ -1,4 +1,4 @@
-"""Conversion of errors into problems of the model."""
+"""Converts errors into the model's problems."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _FAULTS: tuple[tuple[type[errors.EtcdTuiError], Fault], ...] = (
 
 
 def problem_of(error: errors.EtcdTuiError) -> Problem:
-    """The error's text with the kind of fault that rules distinguish."""
+    """Return a Problem with the error's text, and the kind of fault that the rules distinguish."""
     fault = next((fault for kind, fault in _FAULTS if isinstance(error, kind)), Fault.ODD)
     return Problem(
         fault,

@@ -1,4 +1,4 @@
-"""Takes a profile of all members at once, each from its own host. Whatever fails is left out of it."""
+"""Profiles all members at once, each from its own host. Any part that fails is left out of the profile."""
 
 from __future__ import annotations
 
@@ -42,15 +42,15 @@ from etcdtui.openshift.host.host_load import build_load_script, parse_load
 from etcdtui.openshift.host.host_output import script_failed
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
-WINDOW = 3.0  # seconds between the two readings of each counter
-LONGEST = 8.0  # seconds after which a part that is still missing is left out
-PATIENCE = 4  # seconds for one answer
-RUNTIME = 2  # seconds for each call of the container runtime
-PAUSE = 0.1  # seconds between two pings
+WINDOW = 3.0  # between the two readings of each counter
+LONGEST = 8.0  # seconds; a part that takes longer is left out
+PATIENCE = 4  # seconds
+RUNTIME = 2  # seconds for each call
+PAUSE = 0.1  # seconds
 PEER_PINGS = 12
-WATCH = 1.5  # seconds
+WATCH = 1.5
 AUDIT = 30.0  # seconds
-_PEER_PAGE = Request("GET", "/raft/probing")  # what etcd's own probes ask for
+_PEER_PAGE = Request("GET", "/raft/probing")  # the same request that etcd's own probes send
 
 log = logging.getLogger(__name__)
 
@@ -62,9 +62,11 @@ _Loaded = tuple[HostLoad, tuple[SlowRange, ...]]
 def take_profile(
     cluster: ProbedCluster, query_hosts: Sequence[QueryHost], clock: Callable[[], float]
 ) -> Profile:
-    """Blocks for ``LONGEST`` and ``WATCH`` at most."""
+    """Profile all members that may be running. Blocks for at most ``PROFILE_TIMEOUT`` plus
+    ``WRITE_SAMPLE_SECONDS``.
+    """
     rows = [row for row in member_rows(cluster.view()) if may_run(row)]
-    pipes = {one.host: one for one in query_hosts if one.access.can_pipe}
+    pipes = {query_host.host: query_host for query_host in query_hosts if query_host.access.can_pipe}
     own = {row.member.id: pipes[row.host.name] for row in rows if row.host and row.host.name in pipes}
     through = {row.member.id: own.get(row.member.id) or next(iter(pipes.values()), None) for row in rows}
     measured = [_start(partial(_measure_member, through[row.member.id], row)) for row in rows]
@@ -84,17 +86,22 @@ def take_profile(
         if row.member.id in own and _has_result(done)
     }
     members = [
-        _join(row, one, load, pings.get(row.member.id, ()))
-        for row, one, load in zip(rows, measured, loaded, strict=True)
+        _join(row, metrics_future, load, pings.get(row.member.id, ()))
+        for row, metrics_future, load in zip(rows, measured, loaded, strict=True)
     ]
-    # The way from here to a host is in each of its pings. The quickest of its own member is little more.
+    # Every ping includes the round trip from this machine to the host. The fastest ping of the host's own
+    # member is little more than that, so it serves as the baseline.
     ways = {member_id: min(times) for member_id, times in pings.items() if times}
     links = [
         Link(source, target, max(0.0, trip.result() - ways[source]))
         for (source, target), trip in trips.items()
         if source in ways and _has_result(trip)
     ]
-    busy = [row for row, one in zip(rows, members, strict=True) if one.metrics and writes_much(one.metrics)]
+    busy = [
+        row
+        for row, member in zip(rows, members, strict=True)
+        if member.metrics and writes_much(member.metrics)
+    ]
     writes = early.result() if _has_result(early) else None
     if busy and writes is None:
         late = _start(partial(_watch_writes, through[busy[0].member.id], busy[0]))
@@ -103,7 +110,7 @@ def take_profile(
 
 
 def read_audit(cluster: ProbedCluster, clock: Callable[[], float]) -> Audit:
-    """The audit logs of all hosts. Blocks for ``AUDIT`` at most."""
+    """Read the audit logs of all hosts. Blocks for at most ``AUDIT_READ_TIMEOUT`` seconds."""
 
     def read(host: str) -> bytes:
         layout = cluster.looking_layout(host)
@@ -126,7 +133,7 @@ def read_audit(cluster: ProbedCluster, clock: Callable[[], float]) -> Audit:
 
 
 def _start(work: Callable[[], _T]) -> Future[_T]:
-    """In a daemon thread: the threads of an executor would hold up the end of the program."""
+    """Run ``work`` in a daemon thread, because an executor's threads would delay the program's exit."""
     future: Future[_T] = Future()
 
     def run() -> None:
@@ -148,7 +155,8 @@ def _has_result(future: Future[Any]) -> bool:
 def _join(
     row: MemberHealth, measured: Future[_Measured], loaded: Future[_Loaded], pings: Sequence[float]
 ) -> MemberProfile:
-    found = MemberProfile(row.member.id, lateness=sum(pings) / len(pings) - min(pings) if pings else None)
+    response_delay = sum(pings) / len(pings) - min(pings) if pings else None
+    found = MemberProfile(row.member.id, lateness=response_delay)
     try:
         host, ranges = loaded.result(0)
         found = replace(found, host=host, ranges=ranges)
@@ -169,15 +177,15 @@ def _explain_error(error: Exception) -> EtcdTuiError:
     if isinstance(error, EtcdTuiError):
         return error
     if isinstance(error, TimeoutError):
-        return TimedOut(f"No answer within {LONGEST:g} s.")
+        return TimedOut(f"No response within {LONGEST:g} s.")
     return EtcdTuiError(
-        f"etcdtui failed to read this: {type(error).__name__}.", "To record where, add --log-file PATH."
+        f"etcdtui failed to read this: {type(error).__name__}.", "To log the details, add --log-file PATH."
     )
 
 
 def _open(query_host: QueryHost | None, row: MemberHealth, *, bulk: bool = False) -> GatewayPipe:
     if query_host is None or row.endpoint is None:
-        raise Unreachable(f"No host can ask {row.member.label} for its metrics.")
+        raise Unreachable(f"No host can query {row.member.label} for its metrics.")
     return open_pipe(query_host, row.endpoint.url, row.endpoint.port or None, bulk=bulk)
 
 
@@ -200,10 +208,13 @@ def _measure_member(query_host: QueryHost | None, row: MemberHealth) -> _Measure
 
 
 def _ping_peer(query_host: QueryHost, row: MemberHealth) -> float:
-    """The quickest answer: a busy process delays some, a slow network all."""
+    """Return the fastest of several round trips to the member's peer port.
+
+    A busy process delays only some of them, whereas a slow network delays all.
+    """
     url = row.member.peer_urls[0]
     with contextlib.closing(open_pipe(query_host, url, urlsplit(url).port or 2380)) as pipe:
-        _ping(pipe, _PEER_PAGE)  # with the TLS handshake
+        _ping(pipe, _PEER_PAGE)  # includes the TLS handshake
         times = [_ping(pipe, _PEER_PAGE)]
         while len(times) < PEER_PINGS and min(times) > PROMPT / 2 and sum(times) < WINDOW / 2:
             times.append(_ping(pipe, _PEER_PAGE))
@@ -229,12 +240,16 @@ def _read_load(cluster: ProbedCluster, row: MemberHealth, clock: Callable[[], fl
 
 
 def _watch_if_busy(cluster: ProbedCluster, through: Mapping[int, QueryHost | None]) -> WriteSample | None:
-    """Within the window, where the revision shows many writes before the metrics do."""
+    """Sample the writes during the profile's window if the revision is rising fast.
+
+    The revision reveals heavy writing sooner than the metrics do.
+    """
     before = {row.member.id: row.status.revision for row in member_rows(cluster.view()) if row.status}
     time.sleep(WINDOW - WATCH)
     for row in member_rows(cluster.view()):
         grown = row.status.revision - before.get(row.member.id, row.status.revision) if row.status else 0
-        if grown >= 2 * LOOP:  # statuses come each second, so these are up to two seconds apart
+        # Statuses arrive every second, so these two are up to two seconds apart.
+        if grown >= 2 * LOOP:
             return _watch_writes(through.get(row.member.id), row)
     return None
 

@@ -1,4 +1,4 @@
-"""Re-check from other hosts before reporting "no quorum": the query host may be isolated."""
+"""Checks again from other hosts before "no quorum" is reported, because the query host may be isolated."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.watcher import Watcher
 
-LOOK = 1.4  # seconds of observation from each host
+LOOK = 1.4  # from each host
 
 
 class QuorumRecheck(Watcher):
-    """While the verdict is unknown although members were queried, switches from host to host."""
+    """Tries one query host after another while members fail to respond and the health is unknown."""
 
     period = 0.4
 
@@ -36,7 +36,8 @@ class QuorumRecheck(Watcher):
             return
         if view.speaking != self._from:
             self._from, self._since = view.speaking, time.monotonic()
-        # Until a busy host has asked them, the members' problems are those that another one saw.
+        # Until a busy host has queried the members, their problems are still those that the previous host
+        # saw.
         asked = all(row.endpoint and row.endpoint.asked_through == view.speaking for row in doubtful)
         if not asked or time.monotonic() - self._since < LOOK or view.speaking in view.seen_from:
             return
@@ -45,11 +46,11 @@ class QuorumRecheck(Watcher):
         self._selector.another(seen)
 
     def failed(self, error: EtcdTuiError) -> None:
-        """Nothing can fail: only the shared state is read."""
+        """Do nothing, because this watcher only reads the shared state."""
 
 
 def _doubtful(view: ClusterView) -> list[MemberHealth]:
-    """The members that failed while the verdict is unknown."""
+    """Return the members that failed to respond, if the cluster's health is unknown."""
     health = judge(view)
     if not view.speaking or health.level is not Level.UNKNOWN:
         return []

@@ -1,4 +1,4 @@
-"""Readiness of the first view: has every source answered or failed once?"""
+"""Predicates that tell whether a view is ready, that is, whether its sources have responded or failed."""
 
 from __future__ import annotations
 
@@ -11,14 +11,15 @@ from etcdtui.model.cluster.view import ClusterView, Transport
 from etcdtui.model.problems import Fault
 from etcdtui.model.readings import Reading
 
-DOUBT = 3.0  # seconds for which a timeout or a lost quorum is checked again: load and elections pass
-MEASURE = 6.0  # seconds to wait at most for enough metrics
+# A timeout or a lost quorum is rechecked for this long, because load peaks and elections pass.
+DOUBT = 3.0
+MEASURE = 6.0  # seconds
 
 
 def settled(view: ClusterView) -> bool:
-    """Whether every host, every endpoint and the API answered or failed.
+    """Return whether every host, every endpoint and the API have responded or failed.
 
-    Stores are left out: a verdict about etcd does not wait for them.
+    Stores are ignored, because a verdict about etcd does not wait for them.
     """
     if not view.hosts and not view.api_configured:
         return False
@@ -33,20 +34,22 @@ def settled(view: ClusterView) -> bool:
         return True
     if not all(_said(host.facts) for host in reached):
         return False
-    if not view.speaking:  # else a query host is about to be chosen
+    if not view.speaking:  # Unless every host is unusable, a query host is about to be chosen.
         return all(host.facts.problem or host.missing for host in reached)
     return members_asked(view)
 
 
 def has_verdict(view: ClusterView) -> bool:
-    """Whether etcd was asked, or no source is left that could lead to it."""
+    """Return whether etcd has been queried, or no source is left that could give access to it."""
     problems = (host.link.problem or host.facts.problem for host in view.hosts if host.reach is Reach.API)
     retried = view.api.problem is None and any(p is not None and p.fault is Fault.SILENT for p in problems)
     return members_asked(view) or (settled(view) and not retried)
 
 
 def is_confirmed(view: ClusterView) -> bool:
-    """Whether the verdict rests on answers, or on lasting silence. One timeout may be the way's."""
+    """Return whether the verdict rests on responses or on lasting timeouts. A single timeout may be the
+    network's fault.
+    """
     late = (MemberState.SILENT, MemberState.ISOLATED, MemberState.UNKNOWN)
     return not any(
         row.state in late and view.now - (row.since or view.now) < DOUBT for row in member_rows(view)
@@ -54,7 +57,7 @@ def is_confirmed(view: ClusterView) -> bool:
 
 
 def is_measured(view: ClusterView) -> bool:
-    """Whether each voting member was scraped twice, and for some seconds if it looks slow."""
+    """Return whether each voting member has been scraped twice, and for several seconds if it looks slow."""
     for row in member_rows(view):
         if not row.votes or row.endpoint is None or row.endpoint.way is not Transport.PIPE:
             continue
@@ -67,14 +70,16 @@ def is_measured(view: ClusterView) -> bool:
 
 
 def ssh_tried(view: ClusterView) -> bool:
-    """Whether SSH answered or failed on every host, also where the API was faster."""
+    """Return whether SSH has succeeded or failed on every host, even on those where the API was faster."""
     return not any(host.awaits_ssh for host in view.hosts)
 
 
 def hosts_read(view: ClusterView) -> bool:
-    """Whether the view is complete, and every host that SSH reaches was read over it: that shows more of it
-    than etcd's pod does."""
-    # A problem does not count: a look through the API that was under way may have ended with it.
+    """Return whether the view is complete, and every host that SSH reaches has been read over SSH.
+
+    That reveals more about a host than reading it from the etcd pod.
+    """
+    # A problem does not count as a result, because it may come from an earlier read through the API.
     seen_in_pod = (
         host.facts.value is not None and not host.facts.value.whole
         for host in view.hosts
@@ -84,29 +89,32 @@ def hosts_read(view: ClusterView) -> bool:
 
 
 def begun(view: ClusterView) -> bool:
-    """Whether the start is over: the first view is complete, or there is no host to query members through."""
+    """Return whether the first view is complete, or there is no host through which to query the members."""
     return not view.hosts or settled(view)
 
 
 def places_listed(view: ClusterView) -> bool:
-    """Whether every backup location was listed or failed."""
+    """Return whether every backup location has been listed or has failed."""
     return all(_said(place.sets) for place in view.places)
 
 
 def members_asked(view: ClusterView) -> bool:
-    """Whether every endpoint answered or failed. One that still lacks a query host does not count."""
+    """Return whether every endpoint has responded or failed.
+
+    An endpoint that is still waiting for a query host has not failed.
+    """
     return bool(view.endpoints) and all(
         _asked(endpoint.status) and _asked(endpoint.reads) for endpoint in view.endpoints
     )
 
 
 def verdict_due(view: ClusterView) -> bool:
-    """Whether the members were asked, or no host can ask them."""
+    """Return whether the members have been queried, or no host can query them."""
     return members_asked(view) or all(host.link.problem is not None for host in view.hosts)
 
 
 def heard_since(view: ClusterView, host: str, began: float) -> bool | None:
-    """Whether ``host`` answered after ``began`` (epoch seconds); None while unknown."""
+    """Return whether ``host`` has responded since the epoch time ``since``, or None if still unknown."""
     link = next((seen.link for seen in view.hosts if seen.name == host), None)
     if link is None or link.problem is not None:
         return False

@@ -1,6 +1,7 @@
-"""Commands that only read, or keep etcdtui's own records. The command log shows the others first.
+"""Recognises commands that only read, or only touch etcdtui's own records. The command log shows the others
+first.
 
-Unknown commands count as changes, so that no change is hidden.
+An unknown command counts as a change, so that no change is ever hidden.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ _ETCDCTL = frozenset(
 
 
 def only_reads(argv: Sequence[str]) -> bool:
-    """Whether this command changes neither the host nor the cluster."""
+    """Return whether the command changes neither the host nor the cluster."""
     command = split_sudo(argv)[1]
     if not command:
         return False

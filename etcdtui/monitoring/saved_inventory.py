@@ -1,6 +1,7 @@
-"""Saved inventory of a cluster, so that its hosts can be found while the API is down.
+"""The saved inventory of a cluster, which lets etcdtui find its hosts while the API is down.
 
-Names, addresses and paths only, no secrets. The file has mode 0600 in a 0700 folder.
+It contains only names, addresses and paths, and no secrets. The file has mode 0600, in a directory with mode
+0700.
 """
 
 from __future__ import annotations
@@ -21,7 +22,11 @@ from etcdtui.monitoring.state_files import file_name, write_whole
 
 @dataclass(frozen=True, slots=True)
 class Inventory:
-    """``hosts``: (name, address). ``members``: the last list that a member gave, ``at`` epoch seconds."""
+    """What is saved about a cluster.
+
+    ``hosts`` holds (name, address) pairs. ``members`` is the last list that a member reported, and ``at`` is
+    when it did so, in epoch seconds.
+    """
 
     hosts: tuple[tuple[str, str], ...] = ()
     members: MemberList | None = None
@@ -32,7 +37,7 @@ class Inventory:
 
 
 class Memory:
-    """The inventory of one cluster, saved whenever it changes, and the histories of some figures."""
+    """What is kept about one cluster between runs: its inventory, and the history of a few metrics."""
 
     def __init__(self, path: Path, api_cluster: str = "") -> None:
         self._path = path
@@ -65,12 +70,12 @@ class Memory:
 
 
 def path_of(state: Path, cluster: str) -> Path:
-    """The inventory file of ``cluster``."""
+    """Return the path of the inventory file of ``cluster``."""
     return state / "clusters" / file_name(cluster)
 
 
 def recall(path: Path, api_cluster: str = "") -> Inventory:
-    """Load the inventory; an empty one if the file is missing, unreadable, or may be of another cluster."""
+    """Load the inventory. It is empty if the file is missing, unreadable or possibly another cluster's."""
     saved = _load(path)
     other_api = api_cluster and saved.api_cluster and api_cluster != saved.api_cluster
     return Inventory() if other_api or api_cluster == UNIDENTIFIED else saved
@@ -94,7 +99,7 @@ def _load(path: Path) -> Inventory:
 
 
 def remember(path: Path, inventory: Inventory) -> None:
-    """Save atomically. A full or read-only disk is ignored."""
+    """Save the inventory atomically. A full or read-only disk is ignored."""
     members = inventory.members
     raw = {
         "hosts": inventory.hosts,
@@ -114,7 +119,11 @@ def remember(path: Path, inventory: Inventory) -> None:
 
 
 def _members(raw: Any) -> MemberList | None:
-    """None for a provisional list: earlier versions saved it, and its IDs would be taken for real ones."""
+    """Parse a saved member list.
+
+    Return None for a provisional list, which earlier versions saved, because its IDs would be mistaken for
+    real ones.
+    """
     listed = MemberList(
         int(raw["cluster_id"]),
         tuple(

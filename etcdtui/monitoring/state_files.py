@@ -1,4 +1,4 @@
-"""Small JSON files about a cluster in the state folder: 0600 in a 0700 folder."""
+"""Small JSON files about a cluster, with mode 0600, in the state directory, which has mode 0700."""
 
 from __future__ import annotations
 
@@ -13,14 +13,17 @@ from etcdtui.model.backups.file_names import safe
 
 
 def file_name(cluster: str) -> str:
-    """The file name for ``cluster``. Special characters are replaced, so that it stays in the folder; a
-    suffix keeps apart the names that differ only in them."""
+    """Return the name of the state file of ``cluster``.
+
+    Special characters are replaced so that the file stays in its directory. A suffix then distinguishes names
+    that differ only in those characters.
+    """
     stem = safe(cluster).lstrip(".") or "_"
     return f"{stem if stem == cluster else qualify_name(stem, cluster)}.json"
 
 
 def write_whole(path: Path, told: object) -> None:
-    """Save atomically. A full or read-only disk is ignored."""
+    """Write ``data`` to ``path`` as JSON, atomically. A full or read-only disk is ignored."""
     with contextlib.suppress(OSError):
         path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         handle, temporary = tempfile.mkstemp(dir=path.parent, prefix=".new")

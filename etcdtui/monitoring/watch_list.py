@@ -1,4 +1,4 @@
-"""The running watchers of a cluster: started and ended as its hosts and members become known."""
+"""The running watchers of a cluster, which are started and stopped as its hosts and members become known."""
 
 from __future__ import annotations
 
@@ -31,14 +31,16 @@ from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.text import clean
 
-LIST_HOLDS = 8.0  # seconds for which a member list from a member with a leader outranks others
-PROOF = 0.6  # seconds for a host to prove that it answers
-GIVE_WAY = 1.5  # longest delay of the API watcher until the members' first answers, seconds
-NAMED = 5.0  # longest wait, just after the start, for the hosts' names, seconds
+# For this long, a list from a member that has a leader takes priority over other lists.
+LIST_HOLDS = 8.0
+PROOF = 0.6  # seconds
+# How long the API watcher waits for the members' first responses before it starts.
+GIVE_WAY = 1.5
+NAMED = 5.0  # seconds, right after startup
 
 
 class WatchList:
-    """Safe from any thread. ``over`` is that of ``Cluster``."""
+    """Starts and stops the watchers of a cluster. Thread-safe."""
 
     def __init__(
         self,
@@ -65,24 +67,24 @@ class WatchList:
         self._named.set()  # nothing to wait for before ``start``
 
     def start(self) -> None:
-        """Returns at once."""
+        """Start the watchers in the background, and return immediately."""
         self._named.clear()
         threading.Thread(target=self._begin, name="begin", daemon=True).start()
 
     def close(self) -> None:
-        """Close every watcher; none starts any more."""
+        """Close every watcher, and prevent new ones from starting."""
         with self._lock:
             self._closed = True
         for watcher in self.all():
             watcher.close()
 
     def all(self) -> tuple[Watcher, ...]:
-        """Every watcher that runs now."""
+        """Return all running watchers."""
         with self._lock:
             return (*self._watchers, *self._endpoints.values())
 
     def wait_for_names(self, timeout: float = NAMED) -> None:
-        """Just after the start, wait until the hosts are known by name."""
+        """Wait until the hosts' names are known. This blocks only right after startup."""
         self._named.wait(timeout)
 
     def _begin(self) -> None:
@@ -101,7 +103,7 @@ class WatchList:
         self.watch(QuorumRecheck(self._state, self.selector), *self._places.near)
         self.watch(StoredVersionWatcher(self._state, self.selector, self.remember))
         if self._config.kubeconfig is not None:
-            # Importing kubernetes slows every thread, so it waits for the verdict.
+            # Importing kubernetes slows down every thread, so wait for the first verdict.
             self._state.wait(lambda view: self._closed or verdict_due(view), GIVE_WAY)
             login = self._config.kubeconfig or None, self._config.context
             self.watch(ApiWatcher(*login, self._state, self.nodes_told, self.api_answered))
@@ -140,7 +142,7 @@ class WatchList:
         self.watch(link, watcher)
 
     def _add_found(self, name: str, address: str) -> None:
-        """Add a discovered host, unless it is a known one under another name."""
+        """Add a discovered host, unless it is a known host under another name."""
         try:
             found = self.roster.find(name, address)
         except EtcdTuiError as error:
@@ -157,7 +159,7 @@ class WatchList:
         same = self.roster.identified(host.name, access)
         for name, kept in same.items():
             with self._lock:
-                # The runner stays open until the end: a command may still use it.
+                # Leave the runner open, because a command may still be using it.
                 self.keys.heard(name, None)
                 watchers: list[Watcher] = [self._links.pop(name), self._lookers.pop(name)]
                 self._watchers = [watcher for watcher in self._watchers if watcher not in watchers]
@@ -169,7 +171,9 @@ class WatchList:
             self.remember()
 
     def _host_told(self, host: Host, access: HostAccess) -> None:
-        """Endpoints from a host's etcd.env; they correct a remembered list until a member answers."""
+        """Watch the endpoints from a host's etcd.env. They correct a saved member list until a member
+        responds.
+        """
         self.identified(host, access)
         if self._state.members_told or not access.endpoints:
             return
@@ -180,7 +184,7 @@ class WatchList:
         self._watch_endpoints(access.endpoints)
 
     def nodes_told(self, nodes: Sequence[NodeFacts]) -> None:
-        """Control plane nodes, from the API."""
+        """Add the control plane nodes that the API reported as hosts, if discovery is enabled."""
         if self._config.discover:
             self.wait_for_names()
             for node in nodes:
@@ -192,7 +196,7 @@ class WatchList:
         self.remember()
 
     def _alive(self, host: str) -> bool:
-        """Whether ``host`` echoes a byte right now."""
+        """Ping ``host`` now, and return whether it responds."""
         with self._lock:
             link = self._links.get(host)
         if link is None:
@@ -205,26 +209,27 @@ class WatchList:
     # members
 
     def members_told(self, listed: MemberList, leader_known: bool) -> None:
-        """A member list, and whether the member that gives it has a leader."""
+        """Handle a member list. ``has_leader`` says whether the member that reported it has a leader."""
         before = self._state.view().members
         known = before.value
         holds = self._state.members_told and before.current(self._state.clock(), LIST_HOLDS) is not None
-        # While another member answers: the list of one that is cut off may be old, and one that was restored
-        # or bootstrapped alone has a cluster of its own.
+        # Ignore doubtful lists while another member responds. The list of a member that is cut off may be
+        # outdated, and a member that was restored or bootstrapped on its own belongs to another cluster.
         foreign = known is not None and known.cluster_id != listed.cluster_id
         if holds and (foreign or not leader_known):
             return
         self._state.members(listed)
-        # Each time: a thread with an older list may have come in between.
+        # Do this every time, because a thread with an older list may have run in between.
         self._watch_endpoints(urls_of(listed))
         if known is not None and known.members == listed.members:
             return
         self._places.identify_again()
         if self._config.discover:
-            self.wait_for_names()  # else a configured host could be added as a discovered one
+            # Otherwise a configured host could be added as a discovered one.
+            self.wait_for_names()
             for member in listed.members:
                 address = host_part(member.client_urls[0]) if member.client_urls else ""
-                # Where members share a name, only the API knows which of them runs on the host.
+                # If members share a name, only the API knows which of them runs on the host.
                 if member.name and address and not member.apart:
                     self._add_found(member.name, address)
         self.remember()

@@ -1,1 +1,1 @@
-"""Cluster state at one instant: members, quorum, health, latency, hosts, API."""
+"""The state of a cluster at one instant: members, quorum, health, latency, hosts and the API."""

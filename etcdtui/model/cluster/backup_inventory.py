@@ -1,4 +1,4 @@
-"""Backups as seen in a cluster view: owner, last reliable one, and copies missing in stores. Pure."""
+"""Queries about the backups in a cluster view: their origin, the latest reliable one, and pending uploads."""
 
 from __future__ import annotations
 
@@ -13,19 +13,21 @@ from etcdtui.text import clean, listed
 
 
 def foreign_to(view: ClusterView, backup: Backup) -> bool | None:
-    """``Backup.foreign`` for the viewed cluster."""
+    """Return whether the backup belongs to a different cluster than the viewed one, or None if unknown."""
     return backup.foreign(identity_of(view))
 
 
 def identity_of(view: ClusterView) -> RunningCluster:
-    """What identifies the viewed cluster."""
+    """Return the name, members and IDs that identify the viewed cluster."""
     listed = view.members.value
     etcd_id = f"{listed.cluster_id:x}" if listed and listed.cluster_id else ""
     return RunningCluster(view.name, listed.members if listed else (), view.openshift, etcd_id)
 
 
 def silent(view: ClusterView) -> frozenset[Location]:
-    """Locations that cannot be listed now. Their known contents are from an earlier listing."""
+    """Return the locations that cannot be listed right now. What is known about them is from an earlier
+    listing.
+    """
     unseen = (h for h in view.hosts if h.link.problem or h.facts.problem or not _all_seen(h))
     hosts = {Location(LocationKind.HOST, h.name) for h in unseen}
     return frozenset(hosts | {p.place for p in view.places if not (p.place.is_host or p.listed)})
@@ -36,27 +38,29 @@ def _all_seen(host: HostView) -> bool:
 
 
 def looked_in(view: ClusterView) -> str:
-    """Sentence with the searched backup folders of the hosts, shown when no backup was found."""
+    """Return a sentence that lists the directories searched on the hosts. It is shown when no backup was
+    found.
+    """
     facts = [host.facts.value for host in view.hosts if host.facts.value is not None]
     folders = dict.fromkeys(folder for known in facts for folder in known.searched)
-    return f"Looked in {clean(listed(list(folders)))} on the hosts." if folders else ""
+    return f"Searched {clean(listed(list(folders)))} on the hosts." if folders else ""
 
 
 def last_proven(view: ClusterView, *, off_cluster: bool = False) -> Backup | None:
-    """The newest verified backup of this cluster; with ``off_cluster``, one
-    with a verified copy off the cluster.
+    """Return the newest verified backup of this cluster.
 
-    Possibly dirty backups (taken with --force) and backups of unknown age are not relied on.
+    With ``off_cluster``, consider only backups that have a verified copy outside the cluster. Backups that
+    may be dirty (taken with --force) and backups of unknown age are never returned.
     """
     ours = (backup for backup in _ours(view) if not backup.dirty and backup.age(view.now) is not None)
     return next((backup for backup in ours if backup.off_cluster or not off_cluster), None)
 
 
 def owed(view: ClusterView, stores: Iterable[str]) -> tuple[tuple[Backup, str], ...]:
-    """Verified local backups of this cluster that a store lacks, newest first, with the store's name.
+    """Return (backup, store name) for each verified local backup that still has to be uploaded, newest first.
 
-    These are backups newer than the newest complete one in the store, and always the newest local one. Stores
-    that cannot be listed are skipped: what they lack is unknown.
+    A store needs every backup of this cluster that is newer than its newest complete one, and always the
+    newest local backup. Stores that cannot be listed are skipped because their contents are unknown.
     """
     listed_now = {seen.place for seen in view.places if seen.listed}
     ours, everything = IdentityKey(_ours(view)), IdentityKey(view.known_backups)
@@ -65,25 +69,28 @@ def owed(view: ClusterView, stores: Iterable[str]) -> tuple[tuple[Backup, str], 
 
 
 def download_source(view: ClusterView, backup: Backup, *, from_hosts: bool) -> BackupCopy | None:
-    """The complete copy elsewhere that is best downloaded. ``from_hosts``: whether that is allowed; it
-    writes a manifest there."""
+    """Return the best complete remote copy to download the backup from.
+
+    Copies on hosts are considered only with ``from_hosts``, because downloading one writes a manifest to the
+    host.
+    """
     copies = [
         c for c in backup.copies if c.complete and c.place != HERE and (from_hosts or not c.place.is_host)
     ]
     gone = silent(view)
 
     def order(copy: BackupCopy) -> tuple[bool, bool, bool, bool]:
-        """Available locations first, then hosts, verified copies, and unencrypted ones."""
+        """Prefer available locations, then hosts, then verified copies, then unencrypted ones."""
         return copy.place in gone, not copy.place.is_host, not copy.proven, copy.encrypted
 
     return min(copies, key=order, default=None)
 
 
-# Cached, because every redraw needs them: computed once for each change.
+# Every redraw needs the results below, so they are cached and recomputed only when the backups change.
 
 
 def _ours(view: ClusterView) -> tuple[Backup, ...]:
-    """Verified backups of this cluster, newest first."""
+    """Return the verified backups of this cluster, newest first."""
     return _proven_of(IdentityKey(view.known_backups), identity_of(view))
 
 
@@ -109,11 +116,13 @@ def _lacking(
 
 
 def owed_anywhere(view: ClusterView) -> tuple[tuple[Backup, str], ...]:
-    """``owed`` for every monitored store."""
+    """Return the pending uploads for every monitored store."""
     return owed(view, tuple(seen.place.name for seen in view.places if seen.place.kind is LocationKind.STORE))
 
 
 def _whole(copy: BackupCopy) -> bool:
-    """Whether all three files are uploaded. An invalid manifest counts as well:
-    another upload would not change it."""
+    """Return whether all three files have been uploaded.
+
+    An invalid manifest counts as uploaded, because uploading it again would change nothing.
+    """
     return copy.complete and (copy.manifest is not None or bool(copy.trouble) or copy.unread)

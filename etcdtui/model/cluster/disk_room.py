@@ -1,4 +1,4 @@
-"""Free space of a disk, and when it will be full at the present growth rate. Pure."""
+"""Free disk space, and a forecast of when the disk will be full at the current growth rate."""
 
 from __future__ import annotations
 
@@ -8,15 +8,15 @@ from etcdtui.model.cluster.measurements.growth_rate import GrowthRate, growing
 from etcdtui.model.cluster.platform import DiskSpace
 from etcdtui.model.cluster.view import ClusterView, HostView
 
-LEAST_FREE = 0.17  # share of the disk; below 15 % the kubelet evicts pods
-SOON = 7 * 86400.0  # seconds to a full disk below which it is reported
-LEAST_SEEN = 2 * 3600.0  # seconds of history needed for a forecast
-AHEAD = 8  # a forecast reaches at most this many times as far as the history
+LEAST_FREE = 0.17  # the kubelet evicts pods below 15%
+SOON = 7 * 86400.0  # warn if the disk will be full sooner than this
+LEAST_SEEN = 2 * 3600.0  # a forecast needs at least this much history
+AHEAD = 8  # A forecast looks ahead at most this many times the length of the history.
 
 
 @dataclass(frozen=True, slots=True)
 class DiskRoom:
-    """A disk and its growth. ``full_in``: seconds until it is full, None without a forecast."""
+    """A disk and its growth rate. ``seconds_until_full`` is None if no forecast can be made."""
 
     disk: DiskSpace
     growth: GrowthRate
@@ -38,7 +38,9 @@ class DiskRoom:
 
 
 def room_of(view: ClusterView, host: HostView, disk: DiskSpace | None = None) -> DiskRoom | None:
-    """Room on the data disk of a host. ``disk``: a newer reading than the one in ``view``."""
+    """Return the forecast for a host's data disk. Pass ``disk`` to use a newer reading than the one in
+    ``view``.
+    """
     known = host.facts.value.data_disk if host.facts.value else None
     disk = disk or known
     if disk is None:
@@ -47,7 +49,10 @@ def room_of(view: ClusterView, host: HostView, disk: DiskSpace | None = None) ->
 
 
 def _steady(points: tuple[tuple[float, int], ...]) -> GrowthRate:
-    """The lower of two rates, of all points and of their newer half: one large file is no trend."""
+    """Return the lower of the overall growth rate and that of the most recent half of the period.
+
+    This keeps a single large file from being mistaken for a trend.
+    """
     whole = growing(points)
     newer = growing([point for point in points if point[0] >= points[-1][0] - whole.seconds / 2])
     return GrowthRate(min(whole.rate, newer.rate), whole.seconds)

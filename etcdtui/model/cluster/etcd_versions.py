@@ -13,7 +13,7 @@ Version = tuple[int, int, int]
 
 @dataclass(frozen=True, slots=True)
 class Landmine:
-    """A known defect: effect, advice, and issue numbers."""
+    """A known defect, with its effect, what to do about it, and its issue numbers."""
 
     summary: str
     advice: str
@@ -22,8 +22,10 @@ class Landmine:
 
 @dataclass(frozen=True, slots=True)
 class _Defect:
-    """A defect in versions from ``first`` up to, but excluding, ``fixed``. The
-    list starts with the most serious."""
+    """An entry in the table of defects, which lists the most serious first.
+
+    Each version range includes its first version and excludes the version with the fix.
+    """
 
     spans: tuple[tuple[Version, Version], ...]
     summary: str
@@ -33,7 +35,7 @@ class _Defect:
 
 
 def _minors(*fixed: str) -> tuple[tuple[Version, Version], ...]:
-    """All versions of these minor releases before the fix."""
+    """Return, for each fixed version, the range from the start of its minor release up to the fix."""
     return tuple(((v[0], v[1], 0), v) for v in map(_known, fixed))
 
 
@@ -55,26 +57,26 @@ _DEFECTS = (
     ),
     _Defect(
         (_span("3.5.0", "3.5.6"),),
-        "members can diverge, confirmed writes can get lost",
+        "members can diverge, and committed writes can be lost",
         "Upgrade to 3.5.6 or newer.",
         "#14139, #14424, #14429",
     ),
     _Defect(
         (_span("3.4.18", "3.4.19"),),
-        "reports of members that diverged",
+        "members have been reported to diverge",
         "Upgrade to a newer 3.4, then to 3.5.",
         "#14211",
     ),
     _Defect(
         _minors("3.5.6"),
-        "a crash during a defragmentation can corrupt it",
+        "a crash during defragmentation can corrupt data",
         "Take a backup before defragmenting.",
         "#14733",
         defragmenting=True,
     ),
     _Defect(
         _minors("3.4.4"),
-        "a defragmentation after an interrupted one can corrupt it",
+        "a defrag after an interrupted one can corrupt data",
         "Take a backup before defragmenting.",
         "#11613",
         defragmenting=True,
@@ -82,7 +84,7 @@ _DEFECTS = (
     _Defect(
         _minors("3.4.38", "3.5.23", "3.6.5"),
         "defragmenting a lagging member can corrupt it",
-        "Defragment only when all members are in step (LAG 0).",
+        "Defragment only when all members are in sync (LAG 0).",
         "#20659, #20653, #20650",
     ),
     _Defect(
@@ -117,7 +119,7 @@ _DEFECTS = (
     ),
     _Defect(
         _minors("3.5.28", "3.6.9"),
-        "reads can be stale, authorisation can be bypassed",
+        "reads can be stale and authorisation can be bypassed",
         "Upgrade.",
         "#21387, CVE-2026-33413, CVE-2026-33343",
     ),
@@ -129,7 +131,7 @@ _DEFECTS = (
     ),
     _Defect(
         _minors("3.4.32", "3.5.14"),
-        "the revision can go back after a crash",
+        "the revision can decrease after a crash",
         "Upgrade to 3.4.32, 3.5.14 or newer.",
         "#17864",
     ),
@@ -175,12 +177,12 @@ _DEFECTS = (
     _Defect(
         _minors("3.5.33", "3.6.14"),
         "a restricted user's watch can see other keys",
-        "Upgrade if other users than the API server log in.",
+        "Upgrade if any user besides the API server logs in.",
         "GHSA-xg4h-6gfc-h4m8",
     ),
     _Defect(
         (_span("3.6.0", "3.6.6"),),
-        "the endpoint status shows a wrong quota",
+        "the endpoint status shows the wrong quota",
         "Read the quota from the metrics.",
         "#20790",
     ),
@@ -193,25 +195,30 @@ _DEFECTS = (
 
 
 def parse(version: str) -> Version | None:
-    """Major, minor, patch; None for an invalid version."""
+    """Return (major, minor, patch), or None if the version is invalid."""
     match = _VERSION.match(version.strip())
     return (int(match[1]), int(match[2]), int(match[3])) if match else None
 
 
-# first version by minor release; later minor releases always have it, earlier ones never
+# The first version with --bump-revision in each minor release. Later minor releases always have the option,
+# and earlier ones never do.
 _RAISES = {(3, 4): (3, 4, 27), (3, 5): (3, 5, 10)}
 
 
 def raises(version: str) -> bool | None:
-    """Whether ``snapshot restore`` of this version has --bump-revision and
-    --mark-compacted; None for an invalid version."""
+    """Return whether this version's ``snapshot restore`` has --bump-revision and --mark-compacted.
+
+    Return None if the version is invalid.
+    """
     number = parse(version)
     return None if number is None else number >= _raises(number)
 
 
 def raises_since(version: str) -> str:
-    """The first version with these options in the same minor release, or in
-    the next one that has them: 3.5.10."""
+    """Return the first version that can bump the revision, for example "3.5.10".
+
+    It is taken from the same minor release as ``version``, or else from the next one that has the option.
+    """
     return ".".join(map(str, _raises(parse(version) or (0, 0, 0))))
 
 
@@ -220,12 +227,12 @@ def _raises(number: Version) -> Version:
 
 
 def landmines(version: str) -> tuple[Landmine, ...]:
-    """Known defects of ``version``, most serious first; empty for an invalid version."""
+    """Return the known defects of ``version``, most serious first. An invalid version has none."""
     return tuple(_landmine(defect) for defect in _DEFECTS if _concerns(defect, version))
 
 
 def defragmentation_defect(version: str) -> Landmine | None:
-    """A defect that can lose data of a ``version`` member during a defragmentation; None if none is known."""
+    """Return a known defect that can lose data when a member of this version is defragmented, or None."""
     found = (defect for defect in _DEFECTS if defect.defragmenting and _concerns(defect, version))
     return next(map(_landmine, found), None)
 
@@ -240,11 +247,13 @@ def _concerns(defect: _Defect, version: str) -> bool:
 
 
 def wrong_status_quota(version: str) -> bool:
-    """Whether this version reports a wrong quota in the endpoint status."""
+    """Return whether this version reports the wrong quota in the endpoint status."""
     number = parse(version)
     return number is not None and (3, 6, 0) <= number < (3, 6, 6)
 
 
 def deletes_over_quota(version: str) -> bool:
-    """Whether a deleting transaction, as Kubernetes sends it, passes while the file is over the quota."""
+    """Return whether this version accepts a Kubernetes delete transaction while the database exceeds its
+    quota.
+    """
     return (parse(version) or (0, 0, 0)) >= (3, 5, 7)

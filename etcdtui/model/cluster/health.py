@@ -1,7 +1,8 @@
-"""Health of the whole cluster from a view: level, quorum arithmetic, one sentence. Pure.
+"""Assesses the health of the whole cluster from a view: a level, the quorum and a one-sentence summary.
 
-A lost quorum is reported only if enough voters are known not to vote: they say so, their process is down, or
-two independent checks cannot reach them. A member that merely could not be queried proves nothing.
+Quorum is reported as lost only if enough voters are known not to be voting: they report it themselves, their
+process is down, or two independent checks fail to reach them. A member that merely could not be queried is
+not evidence.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ __all__ = ["ClusterHealth", "Level", "MemberHealth", "MemberState", "in_words", 
 
 
 class Level(IntEnum):
-    """Health level; the value is the exit code of ``etcdtui status``."""
+    """The health level of a cluster. Its value is the exit code of ``etcdtui status``."""
 
     HEALTHY = 0
     DEGRADED = 1
@@ -34,16 +35,18 @@ class Level(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class ClusterHealth:
-    """The verdict on a cluster.
+    """The assessed health of a cluster.
 
-    ``age``: seconds since the oldest confirmed read it is based on, or without one since the latest known
-    fact. ``nodes``: number of control plane nodes, if all voters are healthy but fewer than that; else 0.
+    ``age`` is the number of seconds since the oldest confirmed read that the assessment relies on or, without
+    such a read, since the latest known fact. ``expected_members`` is the number of control plane nodes if all
+    voters are healthy but there are fewer voters than nodes; otherwise it is 0.
     """
 
     level: Level
     quorum: Quorum
     sentence: str
-    source: str = "etcd"  # or "operator": reported by the API, without a response from etcd itself
+    # "operator" if the status came from the API because etcd itself did not respond.
+    source: str = "etcd"
     age: float | None = None
     members: tuple[MemberHealth, ...] = field(default=())
     nodes: int = 0
@@ -57,7 +60,7 @@ class ClusterHealth:
 
     @property
     def all_well(self) -> bool:
-        """Whether all existing voters are healthy; the control plane may have more nodes."""
+        """Whether all existing voters are healthy, even if the control plane has more nodes than voters."""
         return self.level is Level.HEALTHY or self.nodes > 0
 
     @property
@@ -67,7 +70,7 @@ class ClusterHealth:
 
 
 def judge(view: ClusterView) -> ClusterHealth:
-    """Cluster health as shown in the header and the member table."""
+    """Return the cluster's health as shown in the header and the member table."""
     rows = member_rows(view)
     voters = [row for row in rows if not row.member.learner]
     quorum = quorum_of([r.member for r in rows], [r.member.id for r in rows if r.votes])
@@ -89,11 +92,11 @@ def judge(view: ClusterView) -> ClusterHealth:
                 return replace(verdict(Level.DEGRADED, text), nodes=nodes)
             return verdict(Level.HEALTHY, f"{all_of}.")
         kept = f"{quorum.healthy} of {quorum.voters} healthy, {quorum.needed} needed"
-        return verdict(Level.DEGRADED, f"{_names(unwell)}. Quorum is kept: {kept}.")
+        return verdict(Level.DEGRADED, f"{_names(unwell)}. Quorum holds: {kept}.")
     voting = [row for row in voters if row.votes]
     if voting:
         # A confirmed read needs a quorum, even if the members that took part are unreachable from here.
-        reads = f"{_names(unwell)}. {voting[0].member.label} still reads through a quorum."
+        reads = f"{_names(unwell)}. {voting[0].member.label} still serves quorum reads."
         asking = all(row.problem is None or row.problem.fault is Fault.NOT_ASKED for row in unwell)
         return verdict(Level.UNKNOWN if asking else Level.DEGRADED, reads)
     out = sum(1 for row in voters if _cannot_vote(view, row))
@@ -110,10 +113,11 @@ def judge(view: ClusterView) -> ClusterHealth:
 
 
 def _more_nodes(view: ClusterView, quorum: Quorum) -> int:
-    """Number of control plane nodes if it exceeds the number of voters; else 0.
+    """Return the number of control plane nodes if it exceeds the number of voters, and 0 otherwise.
 
-    Taken from the last API response, because nodes change rarely. Without one, the configured hosts count
-    only if no voter may be lost, because one of them may be gone for good.
+    The count comes from the last API response, however old, because nodes rarely change. Without one, the
+    configured hosts are counted, but only if the cluster cannot afford to lose a voter, because one of those
+    hosts may have been removed permanently.
     """
     facts = view.api.value
     if facts is not None and facts.nodes:
@@ -124,7 +128,9 @@ def _more_nodes(view: ClusterView, quorum: Quorum) -> int:
 
 
 def _cannot_vote(view: ClusterView, row: MemberHealth) -> bool:
-    """Whether the member is known not to vote. One that is unreachable by a single path may still vote."""
+    """Return whether the member is known not to be voting. One that is unreachable by only one path may still
+    vote.
+    """
     if row.state in DENYING or row.state is MemberState.UNSTARTED:
         return True
     fault = row.problem.fault if row.problem else None
@@ -132,8 +138,8 @@ def _cannot_vote(view: ClusterView, row: MemberHealth) -> bool:
         return True
     if fault not in (Fault.SILENT, Fault.UNREACHABLE) or not _link_alive(view):
         return False
-    # A second check agrees: its host is unreachable too, the query ran on its
-    # own host, or two hosts saw the same.
+    # Require a second piece of evidence: the member's host is unreachable too, the query ran on the
+    # member's own host, or two hosts got the same result.
     host = row.host
     if host is not None and (host.link.problem is not None or host.name == view.speaking):
         return True
@@ -141,7 +147,6 @@ def _cannot_vote(view: ClusterView, row: MemberHealth) -> bool:
 
 
 def _link_alive(view: ClusterView) -> bool:
-    """Whether the query host itself responds."""
     host = next((h for h in view.hosts if h.name == view.speaking), None)
     return host is not None and host.link.current(view.now, FRESH) is not None
 
@@ -151,7 +156,7 @@ def _names(rows: list[MemberHealth]) -> str:
 
 
 def not_in_cluster(view: ClusterView, health: ClusterHealth, host: HostView) -> bool:
-    """Whether neither a member nor a node is on the host: it was replaced, or the configuration is wrong."""
+    """Return whether the host has neither a member nor a node, so it was replaced or is misconfigured."""
     facts = view.api.current(view.now, FRESH_API)
     if facts is None or not facts.nodes or not health.members:
         return False
@@ -162,7 +167,7 @@ def not_in_cluster(view: ClusterView, health: ClusterHealth, host: HostView) -> 
 
 
 def in_words(state: MemberState) -> str:
-    """Predicate of a sentence about a member in this state."""
+    """Return the phrase that follows a member's name in a sentence, such as "is not responding"."""
     return {
         MemberState.SILENT: "is not responding",
         MemberState.TLS: "fails the TLS handshake",
@@ -170,19 +175,21 @@ def in_words(state: MemberState) -> str:
         MemberState.NO_LEADER: "has no leader",
         MemberState.ISOLATED: "cannot reach the quorum",
         MemberState.UNSTARTED: "never started",
-        MemberState.FOREIGN: "is another member than listed",
-        MemberState.UNKNOWN: "has not answered yet",
+        MemberState.FOREIGN: "is not the listed member",
+        MemberState.UNKNOWN: "has not responded yet",
     }.get(state, f"is {state.value}")
 
 
 def _by_operator(view: ClusterView, rows: tuple[MemberHealth, ...], seen: Quorum) -> ClusterHealth | None:
-    """Health as the etcd operator reports it through the API."""
+    """Return the health that the etcd operator reports through the API, or None if there is no current
+    report.
+    """
     facts = view.api.current(view.now, FRESH_API)
     if facts is None or facts.word is None:
         return None
     word = facts.word
     quorum = Quorum(max(word.members, seen.voters), word.available)
-    sentence = f"The etcd operator reports: {word.message}. etcd itself was not asked."
+    sentence = f"The etcd operator reports: {word.message}. etcd itself was not queried."
     nodes = 0
     if not quorum.present:
         # Without a quorum the operator cannot update its report, so this one is outdated.
@@ -194,14 +201,14 @@ def _by_operator(view: ClusterView, rows: tuple[MemberHealth, ...], seen: Quorum
 
 
 def advise_access(view: ClusterView) -> str:
-    """The next step where the login to the API keeps etcd from being asked; else empty."""
+    """Return what to do if the API login is what prevents querying etcd, and "" otherwise."""
     if any(host.reach is Reach.SSH for host in view.hosts):
         return ""
     for problem in (view.api.problem, *(host.link.problem for host in view.hosts)):
         if problem is not None and problem.fault in ACCESS:
             return problem.hint
     if view.api.value and view.api.value.missing and not view.hosts:
-        return "Log in with the cluster role cluster-reader, or name a node: --ssh core@HOST"
+        return "Log in with the cluster-reader role, or specify a node: --ssh core@HOST"
     return ""
 
 
@@ -214,13 +221,13 @@ def _why_unknown(view: ClusterView) -> str:
         return f"No host is reachable {view.hosts[0].reach.by}: {silent[0].message}"
     unusable = [h for h in view.hosts if h.link.current(view.now, FRESH) is not None and not view.speaking]
     for host in unusable:
-        way = f"{'SSH' if host.reach is Reach.SSH else 'The way through the API'} works"
+        way = "SSH works" if host.reach is Reach.SSH else "Access via the API works"
         if host.facts.problem is not None:
-            return f"{way}, but etcd cannot be asked from {host.name}: {host.facts.problem.message}"
+            return f"{way}, but etcd cannot be queried from {host.name}: {host.facts.problem.message}"
         if host.missing:
-            return f"{way}, but etcd cannot be asked from {host.name}: {host.missing[0]}"
+            return f"{way}, but etcd cannot be queried from {host.name}: {host.missing[0]}"
     if view.api_configured and view.api.problem and not view.hosts:
-        return f"The API does not answer: {view.api.problem.message}"
+        return f"The API is not responding: {view.api.problem.message}"
     if view.api.value and view.api.value.missing and not view.hosts:
-        return "The API shows this login no control plane node."
-    return "No answer yet."
+        return "This login cannot see any control plane nodes."
+    return "No response yet."

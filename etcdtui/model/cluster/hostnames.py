@@ -1,10 +1,10 @@
-"""Compares host names. Pure."""
+"""Compares host names."""
 
 from __future__ import annotations
 
 
 def same_machine(one: str, other: str) -> bool:
-    """Whether both names are equal, or their short names are and at least one has no domain."""
+    """Return whether two host names match. Short names are compared if at least one name has no domain."""
     one, other = (name.strip().rstrip(".").lower() for name in (one, other))
     if not one or not other:
         return False

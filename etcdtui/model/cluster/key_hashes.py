@@ -1,4 +1,4 @@
-"""Compares and explains the key hashes of all members at one revision. Pure."""
+"""Compares the key hashes of all members at one revision, and explains the result."""
 
 from __future__ import annotations
 
@@ -17,10 +17,11 @@ class Sameness(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class HashAnswer:
-    """A member's response to a hash request at a revision. ``trouble``: why it has no hash.
+    """A member's response to a request for its key hash at a revision.
 
-    ``compacted``: the revision of its last compaction, -1 without one. ``overtaken``: a compaction has
-    passed the requested revision since.
+    ``error`` says why there is no hash. ``compact_revision`` is the revision of the member's last compaction,
+    or -1 if it has had none. ``revision_was_compacted`` means that the requested revision has since been
+    compacted away.
     """
 
     name: str
@@ -32,7 +33,7 @@ class HashAnswer:
 
 @dataclass(frozen=True, slots=True)
 class Comparison:
-    """The result, with a sentence for the user."""
+    """The result of comparing key hashes, with a message for the user."""
 
     sameness: Sameness
     sentence: str
@@ -41,26 +42,29 @@ class Comparison:
 
 
 def compare(revision: int, answers: Sequence[HashAnswer], learners: Sequence[str] = ()) -> Comparison:
-    """Compare the key hashes of members at the same ``revision``; learners do not support this request.
+    """Compare the members' key hashes at ``revision``. Learners do not support the hash request.
 
-    Hashes are comparable only between members compacted at the same revision. Two different hashes are enough
-    for "different", even if other members did not respond; "identical" requires all.
+    Hashes are comparable only between members that were compacted at the same revision. Two different hashes
+    are enough for "different", even if other members did not respond. "Identical" requires a hash from every
+    member.
     """
     hashed = [a for a in answers if a.hash is not None]
     silent = [a for a in answers if a.hash is None]
-    aside = f" {listed(learners)} {'is a learner' if len(learners) == 1 else 'are learners'}, not compared."
-    beside = aside if learners else ""
+    learner_note = ""
+    if learners:
+        predicate = "is a learner and was" if len(learners) == 1 else "are learners and were"
+        learner_note = f" {listed(learners)} {predicate} not compared."
     at = f"at revision {grouped(revision)}"
 
     def result(sameness: Sameness, sentence: str) -> Comparison:
-        return Comparison(sameness, f"{sentence}{beside}", revision, tuple(answers))
+        return Comparison(sameness, f"{sentence}{learner_note}", revision, tuple(answers))
 
     for compacted in {a.compacted for a in hashed}:
         alike = [a for a in hashed if a.compacted == compacted]
         if len({a.hash for a in alike}) > 1:
             return result(Sameness.DIFFERENT, f"The keys DIFFER {at}: {_groups(alike)}. {_ADVICE}")
     if silent:
-        why = "; ".join(f"{a.name}: {a.trouble.rstrip('.') or 'no answer'}" for a in silent)
+        why = "; ".join(f"{a.name}: {a.trouble.rstrip('.') or 'no response'}" for a in silent)
         return result(Sameness.UNKNOWN, f"The keys could not be compared {at}. {why}.")
     if len({a.compacted for a in hashed}) > 1:
         which = ", ".join(f"{a.name} at {a.compacted}" for a in hashed)
@@ -71,13 +75,13 @@ def compare(revision: int, answers: Sequence[HashAnswer], learners: Sequence[str
         )
     if len(hashed) < 2:
         answered = counted(len(hashed), "voting member")
-        return result(Sameness.UNKNOWN, f"Nothing to compare: {answered} answered.")
+        return result(Sameness.UNKNOWN, f"Nothing to compare: {answered} responded.")
     return result(Sameness.IDENTICAL, f"All {len(hashed)} members hold identical keys {at}.")
 
 
 _ADVICE = (
-    "Take a snapshot of every member first. Then replace the one that differs, or restore a good backup: "
-    "the majority can be wrong."
+    "Take a snapshot of every member first. Then replace the member that differs, or restore a good backup. "
+    "Note that the majority can be wrong."
 )
 
 

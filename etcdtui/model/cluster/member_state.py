@@ -1,4 +1,4 @@
-"""State of each member, from its own report or from its failure to respond. Pure."""
+"""Derives each member's state from its own report, or from its failure to respond."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from etcdtui.model.members import EndpointStatus, Member
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.text import age
 
-SLOW_READ = 0.1  # seconds; etcd logs "apply request took too long" from 100 ms
-LAGGING = 1000  # raft entries behind the leader above which a member has not caught up
-RECENT, FEWEST = 5, 3  # samples of a median
-CALM = 10  # quick samples in a row that end even a long slow time
+SLOW_READ = 0.1  # etcd logs "apply request took too long" from 100 ms
+LAGGING = 1000  # a member further behind the leader has not caught up
+RECENT, FEWEST = 5, 3
+CALM = 10  # this many fast samples in a row end any slow period
 
 
 class MemberState(StrEnum):
-    """State of a member in a word; signs and colours belong to the user interface."""
+    """The state of a member in a word or two. Symbols and colours are left to the user interface."""
 
     HEALTHY = "healthy"
     SLOW = "slow"
@@ -27,7 +27,7 @@ class MemberState(StrEnum):
     ALARM = "alarm"
     NO_LEADER = "no leader"
     ISOLATED = "no quorum"  # responds, but cannot confirm reads with the others
-    DOWN = "down"  # nothing listens
+    DOWN = "down"  # nothing is listening
     SILENT = "no answer"
     TLS = "TLS error"
     FOREIGN = "other cluster"  # the responding process is not the listed member
@@ -36,15 +36,17 @@ class MemberState(StrEnum):
 
 
 WELL = frozenset({MemberState.HEALTHY, MemberState.SLOW})
-VOTING = WELL | {MemberState.ALARM}  # an alarm stops writes, not votes
+VOTING = WELL | {MemberState.ALARM}  # an alarm blocks writes, but not votes
 DENYING = frozenset({MemberState.NO_LEADER, MemberState.ISOLATED})
 
 
 @dataclass(frozen=True, slots=True)
 class MemberHealth:
-    """A row of the member table. Ages in seconds; ``lag`` in raft entries behind the leader.
+    """A row of the member table.
 
-    ``since``: start of its problem. ``found_so``: the problem existed at the first reading and may be older.
+    Ages are in seconds, and ``lag`` is in raft entries behind the leader. ``since`` is when the problem
+    started. ``predates_monitoring`` means that the problem already existed at the first reading, so it may be
+    older than ``since``.
     """
 
     member: Member
@@ -53,7 +55,7 @@ class MemberHealth:
     since: float | None = None
     status: EndpointStatus | None = None  # last known status, see ``age``
     age: float | None = None
-    current: bool = False  # ``status`` is current
+    current: bool = False  # whether ``status`` is up to date
     lag: int | None = None
     endpoint: EndpointView | None = None
     host: HostView | None = None
@@ -61,10 +63,11 @@ class MemberHealth:
     found_so: bool = False
 
     def lasted(self, now: float) -> str:
-        """Duration of its problem in words; empty without one."""
+        """Return how long the problem has lasted, such as "at least 5m", or "" if there is no problem."""
         if self.problem is None or self.since is None:
             return ""
-        return f"{'at least ' * self.found_so}{age(now - self.since)}"
+        prefix = "at least " if self.found_so else ""
+        return f"{prefix}{age(now - self.since)}"
 
     @property
     def well(self) -> bool:
@@ -72,23 +75,23 @@ class MemberHealth:
 
     @property
     def votes(self) -> bool:
-        """Whether it recently confirmed a read with the others."""
+        """Whether the member recently confirmed a read with the quorum."""
         return self.state in VOTING
 
     @property
     def runs(self) -> bool:
-        """Whether it responds now, also without a quorum."""
+        """Whether the member is responding now, with or without quorum."""
         return self.current and self.state is not MemberState.FOREIGN
 
     @property
     def quota(self) -> int | None:
-        """Quota of its database in bytes: from its status, or before etcd 3.6 from its metrics."""
+        """The database quota in bytes, from the member's status or, before etcd 3.6, from its metrics."""
         metrics = self.endpoint.metrics.value if self.endpoint else None
         return (self.status.quota if self.status else None) or (metrics.quota if metrics else None)
 
     @property
     def role(self) -> str:
-        """ "leader", "follower" or "learner"; empty if unknown."""
+        """The member's role: "leader", "follower" or "learner", or empty if it is unknown."""
         if self.member.learner:
             return "learner"
         if not self.current or self.status is None or not self.status.leader_id:
@@ -97,7 +100,7 @@ class MemberHealth:
 
 
 def member_rows(view: ClusterView) -> tuple[MemberHealth, ...]:
-    """All listed members: voters by name, then learners."""
+    """Return a row for every listed member: voters first, sorted by name, then learners."""
     listed = view.members.value.members if view.members.value else ()
     leader = _leader(view)
     rows = _dated(view, [_row(view, member, leader) for member in listed])
@@ -105,8 +108,11 @@ def member_rows(view: ClusterView) -> tuple[MemberHealth, ...]:
 
 
 def _dated(view: ClusterView, rows: list[MemberHealth]) -> list[MemberHealth]:
-    """Set the start of a failure from before the first reading, which the etcd operator
-    knows. Only for a single failed member, and not if the operator noticed it later than we did."""
+    """Take the start time of a failure that predates the first reading from the etcd operator.
+
+    This applies only if exactly one member has failed, and not if the operator noticed the failure later than
+    we did.
+    """
     degraded = view.api.value.condition("EtcdMembersDegraded") if view.api.value else None
     failed = [row for row in rows if not row.votes and not row.member.learner]
     if degraded is None or degraded.status != "True" or not degraded.changed or len(failed) != 1:
@@ -118,8 +124,12 @@ def _dated(view: ClusterView, rows: list[MemberHealth]) -> list[MemberHealth]:
 
 
 def is_slow(series: LatencySeries) -> bool:
-    """A slow time begins when the median of the last samples exceeds the limit, and ends after as many quick
-    ones in a row as it had slow ones: a process that is short of CPU often answers in time."""
+    """Return whether the series ends in a slow period.
+
+    A slow period starts when the median of the recent samples exceeds the threshold. It ends after as many
+    consecutive fast samples as it had slow ones, because a process that is short of CPU often responds in
+    time.
+    """
     samples = series.samples
     if not any(one is not None and one > SLOW_READ for one in samples[-CALM:]):
         return False
@@ -127,7 +137,8 @@ def is_slow(series: LatencySeries) -> bool:
     for end, sample in enumerate(samples, 1):
         if sample is None or sample <= SLOW_READ:
             quick += 1
-            slow = 0 if quick >= min(slow, CALM) else slow
+            if quick >= min(slow, CALM):
+                slow = 0
         elif slow:
             slow, quick = slow + 1, 0
         elif _is_mostly_slow(samples[:end][-RECENT:]):
@@ -176,18 +187,19 @@ def _row(view: ClusterView, member: Member, leader: EndpointView | None) -> Memb
 
 
 def _lag(endpoint: EndpointView, leader: EndpointView | None) -> int | None:
-    """Raft entries behind the leader at the time this member was queried.
+    """Return how many raft entries the member was behind the leader when it was queried.
 
-    A newer sample of the leader would show the load of the cluster instead of the member's lag.
+    Comparing with a newer sample of the leader would measure the load on the cluster instead of the member's
+    lag.
     """
     if leader is None or endpoint.status.value is None or endpoint.status.at is None:
         return None
     indexes = leader.indexes
     if not indexes and leader.status.value is not None:
         indexes = ((endpoint.status.at, leader.status.value.raft_index),)
-    before = [index for at, index in indexes if at <= endpoint.status.at] or [
-        index for _, index in indexes[:1]
-    ]
+    before = [index for at, index in indexes if at <= endpoint.status.at]
+    if not before:
+        before = [index for _, index in indexes[:1]]
     return max(0, before[-1] - endpoint.status.value.raft_applied) if before else None
 
 
@@ -204,7 +216,7 @@ def _state(
     if stranger is not None:
         return MemberState.FOREIGN, stranger, None
     if not status.leader_id:
-        problem = Problem(Fault.NO_LEADER, f"{member.label} answers, but has no leader.")
+        problem = Problem(Fault.NO_LEADER, f"{member.label} is responding, but has no leader.")
         return MemberState.NO_LEADER, problem, endpoint.reads.since
     if member.learner or status.learner:
         return MemberState.LEARNER, None, None
@@ -213,32 +225,32 @@ def _state(
         if endpoint.reads.problem is None and endpoint.reads.at is None:
             return MemberState.UNKNOWN, None, None
         problem = endpoint.reads.problem or Problem(
-            Fault.NO_QUORUM_READ, f"{member.label} has not confirmed a read with the others lately."
+            Fault.NO_QUORUM_READ, f"{member.label} has not completed a quorum read recently."
         )
         return MemberState.ISOLATED, problem, endpoint.reads.since
     if status.own_alarms:
         return MemberState.ALARM, None, None
-    # Serializable reads: a slow leader delays the linearizable reads of all members.
+    # Use serializable reads, because a slow leader delays the linearizable reads of all members.
     return (MemberState.SLOW if is_slow(endpoint.serializable) else MemberState.HEALTHY), None, None
 
 
 def _stranger(view: ClusterView, member: Member, status: EndpointStatus) -> Problem | None:
-    """The problem if another member responds at this member's address."""
+    """Return a problem if a different member responds at this member's address, and None otherwise."""
     listed = view.members.value
     if listed is None or not member.listed:
         return None
     if listed.cluster_id and status.cluster_id and status.cluster_id != listed.cluster_id:
         return Problem(
             Fault.ODD,
-            f"{member.label} is not at its address: another etcd answers there, of cluster "
+            f"{member.label} is not at its address: the etcd responding there belongs to cluster "
             f"{status.cluster_id:x}, not {listed.cluster_id:x}.",
-            "It was restored or bootstrapped alone: stop it before clients write to both.",
+            "It was restored or bootstrapped on its own. Stop it before clients write to both clusters.",
         )
     if status.member_id and status.member_id != member.id:
         return Problem(
             Fault.ODD,
-            f"{member.label} is not at its address: another member answers there, {status.member_id:x}, not "
-            f"{member.hex_id}.",
+            f"{member.label} is not at its address: the member responding there is {status.member_id:x}, "
+            f"not {member.hex_id}.",
             "Compare the member list with the hosts before you change anything.",
         )
     return None

@@ -7,9 +7,9 @@ from etcdtui.model.cluster.platform import OperatorWord
 
 
 def difference_to_etcd(word: OperatorWord, health: ClusterHealth) -> int:
-    """Difference between members the operator reports as available and healthy voters; 0 if both agree.
+    """Return the number of members that the operator reports as available minus the number of healthy voters.
 
-    Learners do not vote, but the operator may count them.
+    Return 0 if the two agree. Learners do not vote, but the operator may count them.
     """
     well = health.quorum.healthy
     learners = sum(1 for row in health.members if row.member.learner)

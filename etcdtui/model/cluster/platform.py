@@ -13,12 +13,12 @@ from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.restore_pod import RestorePod
 
 GUARD_OVERRIDE: Final = "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"  # turns the quorum guard off
-FULL: Final = 0.98  # share of used disk space from which writes may fail
+FULL: Final = 0.98  # writes may fail from this usage on
 
 
 @dataclass(frozen=True, slots=True)
 class DiskSpace:
-    """Space of a filesystem in bytes and inodes."""
+    """The total and free space of a filesystem in bytes, and its free inodes."""
 
     path: str
     total: int
@@ -31,16 +31,16 @@ class DiskSpace:
 
     @property
     def full(self) -> bool:
-        """Whether writes may fail."""
+        """Whether the disk is so full that writes may fail."""
         return (bool(self.total) and self.used_share >= FULL) or self.inodes_free == 0
 
 
 @dataclass(frozen=True, slots=True)
 class Certificate:
-    """A certificate file on a host with its expiry, epoch seconds.
+    """A certificate file on a host, with its expiry time in epoch seconds.
 
-    A CA bundle expires with the signer in use. A rotation keeps the old one beside the new, and the end of
-    one that is no longer used does no harm.
+    A CA bundle expires with the signer that is in use. A rotation keeps the old signer next to the new one,
+    and it does no harm when a signer that is no longer used expires.
     """
 
     path: str
@@ -52,42 +52,45 @@ class Certificate:
 
     @property
     def signer(self) -> str:
-        """The secret of its authority."""
+        """The name of the secret that holds the certificate's signer."""
         metrics = re.search(r"metrics-ca-bundle\.crt$|metrics-proxy-|/etcd-serving-metrics-", self.path)
         return "etcd-metric-signer" if metrics else "etcd-signer"
 
     def is_capped_by(self, bundle: Certificate) -> bool:
-        """Whether its signer ends no later than it does: a new certificate would gain nothing."""
+        """Return whether ``bundle`` holds this certificate's signer and expires no later, so renewing gains
+        nothing.
+        """
         return bundle.bundle and bundle.signer == self.signer and bundle.not_after < self.not_after + 60
 
 
-CLOCK_LIMIT: Final = 1.0  # seconds; from this difference etcd warns about a peer's clock
+CLOCK_LIMIT: Final = 1.0  # etcd warns about a peer's clock from this difference on.
 UNHEARD: Final = 3 * 3600.0
-"""Seconds without a measurement after which a time server counts as lost; chrony polls every 17 min."""
+"""A time server counts as lost after this long without a measurement. chrony polls every 17 minutes."""
 
 
 @dataclass(frozen=True, slots=True)
 class TimeSource:
-    """The time server that a host's clock follows, empty without one.
+    """The time source of a host's clock. ``server`` is empty if the host has no time server.
 
-    ``offset``: host clock minus the server's; ``silent``: time since the last measurement, both in seconds.
-    ``instead``: what the host is set up to follow instead of a server. ``disabled``: chronyd must not run.
+    ``offset`` is the host's clock minus the server's, in seconds. ``alternative_source`` is what the host is
+    configured to follow instead of a server. ``disabled`` means that chronyd must not run.
     """
 
     server: str = ""
     offset: float | None = None
     silent: float | None = None
-    instead: Literal["", "PTP", "local"] = ""  # local: its own clock, which it serves to the others
+    # "local" is the host's own clock, which it serves to the others.
+    instead: Literal["", "PTP", "local"] = ""
     disabled: bool = False
 
     @property
     def lost(self) -> bool:
-        """Whether the clock runs free: it drifts, mostly by a second within a day or two."""
+        """Whether the clock is running free. It then drifts, typically by a second within a day or two."""
         return (self.silent or 0) > UNHEARD if self.server else not self.instead
 
     @property
     def without_chrony(self) -> bool:
-        """Whether the host is set up without chrony, which must not be started there."""
+        """Whether the host is configured to work without chrony, so that chrony must not be started on it."""
         return self.instead == "PTP" or (self.disabled and not self.server)
 
 
@@ -99,52 +102,60 @@ class HostFacts:
     clock_offset: float | None = None  # host clock minus local clock in seconds
     utc_offset: int | None = None  # the host's local time minus UTC in seconds
     data_disk: DiskSpace | None = None
-    data_directory: str = ""  # etcd's
-    data_mounted: bool = False  # etcd's data folder is a mount point: moving data out of it means copying
-    pacemaker: bool = False  # it is set up on this host
-    leftovers: tuple[str, ...] = ()  # files in the data folder that are not etcd's: a restore needs it empty
+    data_directory: str = ""  # etcd's data directory
+    # If etcd's data directory is a mount point, moving data out of it requires a copy.
+    data_mounted: bool = False
+    pacemaker: bool = False  # whether pacemaker is configured on this host
+    # Files in the data directory that are not etcd's. A restore needs the directory to be empty.
+    leftovers: tuple[str, ...] = ()
     backup_disk: DiskSpace | None = None
     manifests: tuple[str, ...] = ()
     certificates: tuple[Certificate, ...] = ()  # the member's own and the two CA bundles
     backup_directory: str = ""
-    searched: tuple[str, ...] = ()  # folders searched for backups
+    searched: tuple[str, ...] = ()  # where backups were looked for
     backups: tuple[FoundFile, ...] = ()
-    backups_cut: int = 0  # number of files missing in ``backups`` because there are too many
+    # The number of files left out of ``backups`` because there are too many.
+    backups_cut: int = 0
     backup_script: bool = False
     etcdctl: str = ""  # "path", "container", or "" if missing
     openssl: bool = False
     running_jobs: tuple[str, ...] = ()
-    # Start of the oldest running backup job by the host's clock; None without one.
+    # When the oldest running backup job started, by the host's clock. None if no job is running.
     writing_since: float | None = None
-    whole: bool = True  # if False, only etcd's pod was readable: backups, jobs and locks are unknown
-    lock: Lock | None = None  # of a procedure that changes this host or all hosts
-    # digest of file names and times in the searched folders; constant while nothing changes
+    # If False, only the etcd pod was accessible, so backups, jobs and locks are unknown.
+    whole: bool = True
+    lock: Lock | None = None  # held by a procedure that changes this host or all hosts
+    # A digest of the file names and times in the searched directories. It changes only when they do.
     changes: str = ""
     time_source: TimeSource | None = None  # None without chrony
-    clock_error: float = 0.0  # seconds by which ``clock_offset`` may be wrong after a slow answer
-    restore_pod: RestorePod | None = None  # if etcd's manifest is one
+    clock_error: float = 0.0  # possible error of ``clock_offset`` after a slow response
+    restore_pod: RestorePod | None = None  # set if etcd's manifest is that of a restore pod
 
     def shows_time(self, offset: float, error: float, limit: float = CLOCK_LIMIT) -> bool:
-        """Whether its clock may agree with one that is ``offset`` seconds off, give or take ``error``."""
+        """Return whether the host's clock may agree with one that is ``offset`` seconds off, give or take
+        ``error``.
+        """
         own = self.clock_offset
         return own is not None and abs(own - offset) <= limit + error + self.clock_error
 
     @property
     def arbiter(self) -> bool:
-        """Whether etcd runs here without an API server, as on the arbiter beside two masters."""
+        """Whether etcd runs here without an API server, as on the arbiter next to two control plane nodes."""
         return "etcd-pod.yaml" in self.manifests and "kube-apiserver-pod.yaml" not in self.manifests
 
     @property
     def clock(self) -> HostClock:
-        """The clock that its file names and times follow, in whole seconds
-        because the measurement is no finer."""
+        """The clock that the host's file names and times follow.
+
+        Its offset is rounded to whole seconds, because the measurement is no more precise than that.
+        """
         offset = self.clock_offset or 0.0
         return HostClock(self.utc_offset, round(offset) if abs(offset) > ASTRAY else 0)
 
 
 @dataclass(frozen=True, slots=True)
 class Condition:
-    """A condition in an operator's status. ``changed``: lastTransitionTime in epoch seconds."""
+    """A condition in an operator's status. ``changed_at`` is its lastTransitionTime in epoch seconds."""
 
     type: str
     status: str
@@ -154,16 +165,16 @@ class Condition:
 
 
 class NodeUpdate(StrEnum):
-    """Update state of a node. The machine-config operator drains a node and usually reboots it."""
+    """The update state of a node. The machine-config operator drains the node and usually reboots it."""
 
     NONE = ""
     RUNNING = "running"
-    FAILED = "failed"  # it is retried
+    FAILED = "failed"  # the operator retries the update
 
 
 @dataclass(frozen=True, slots=True)
 class NodeFacts:
-    """A control plane node in the API. ``deleting``: the Node or its Machine is being deleted."""
+    """A control plane node in the API. ``deleting`` means that the Node or its Machine is being deleted."""
 
     name: str
     address: str
@@ -178,9 +189,10 @@ class NodeFacts:
 
 @dataclass(frozen=True, slots=True)
 class PoolFacts:
-    """A MachineConfigPool: nodes that are configured one after another.
+    """A MachineConfigPool, whose nodes are updated one after another.
 
-    ``updating``: its condition, which is also True while a node is cordoned or not Ready.
+    ``updating`` is the pool's condition of that name, which is also true while a node is cordoned or not
+    Ready.
     """
 
     name: str
@@ -193,7 +205,7 @@ class PoolFacts:
 
 @dataclass(frozen=True, slots=True)
 class PodFacts:
-    """An etcd pod with the number of its ready and of all containers."""
+    """An etcd pod. ``ready`` and ``containers`` count its ready containers and all its containers."""
 
     name: str
     node: str
@@ -201,12 +213,12 @@ class PodFacts:
     containers: int
     phase: str
     restarts: int = 0
-    waiting: str = ""  # reason of a waiting container, for example CrashLoopBackOff
+    waiting: str = ""  # why a container is waiting, such as CrashLoopBackOff
     restore_pod: RestorePod | None = None
 
 
 OPERATORS: Final = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
-"""Operators that roll out the static pods of a control plane."""
+"""The operators that roll out the control plane's static pods."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -245,16 +257,19 @@ class ApiFacts:
     operators: tuple[OperatorFacts, ...] = ()
     pools: tuple[PoolFacts, ...] | None = ()  # of the control plane; None if unreadable
     word: OperatorWord | None = None
-    guard_off: bool = False  # the etcd operator rolls out changes even if the cluster tolerates no failure
+    # If set, the etcd operator rolls out changes even when the cluster cannot tolerate a failure.
+    guard_off: bool = False
     nodes_behind: tuple[str, ...] = ()  # not yet at the etcd operator's latest revision
-    installing: str = ""  # the node that it is updating
+    installing: str = ""  # the node that the etcd operator is updating
     revision_voters: frozenset[int] | None = None  # member IDs in that revision; None if unknown
-    lease_renewed: float | None = None  # of the etcd operator, in epoch seconds by its clock
+    # When the etcd operator last renewed its lease, in epoch seconds by its own clock.
+    lease_renewed: float | None = None
     replicas: int = 0  # expected number of control plane nodes; 0 if unknown
-    topology: str = ""  # of the control plane: HighlyAvailable, DualReplica, External, …; empty if unknown
-    pending_csrs: int = 0  # kubelet certificate requests that wait for approval
+    # The control plane topology, such as HighlyAvailable, DualReplica or External. Empty if unknown.
+    topology: str = ""
+    pending_csrs: int = 0  # kubelet certificate requests awaiting approval
     authenticated: bool = True  # the server's TLS certificate was verified
-    # Sentences about unreadable parts of the API (missing permission or resource type).
+    # A message for each part of the API that could not be read (missing permission or resource type).
     missing: tuple[str, ...] = ()
 
     def condition(self, kind: str) -> Condition | None:
@@ -262,13 +277,13 @@ class ApiFacts:
 
     @property
     def release(self) -> tuple[int, ...]:
-        """For example (4, 16); empty if unknown."""
+        """The OpenShift release, such as (4, 16), or () if it is unknown."""
         match = re.match(r"(\d{1,3})\.(\d{1,3})", self.version)
         return tuple(map(int, match.groups())) if match else ()
 
     @property
     def defragments(self) -> bool:
-        """Whether the etcd operator defragments by itself, unless it was told not to."""
+        """Whether the etcd operator defragments automatically by default."""
         return self.etcd_operator and self.release >= (4, 9) and self.topology != "SingleReplica"
 
     @property
@@ -277,7 +292,7 @@ class ApiFacts:
         return bool(self.conditions or self.word) or any(one.name == "etcd" for one in self.operators)
 
     def node(self, name: str) -> NodeFacts | None:
-        """The node with this name, whatever its role."""
+        """Return the node with this name, whatever its role."""
         return next((n for n in (*self.nodes, *self.other_nodes) if n.name == name), None)
 
     def pod_on(self, node: str) -> PodFacts | None:

@@ -1,5 +1,4 @@
-"""Results of probing one member: connection attempts to its ports from all
-hosts, and the state of its own host."""
+"""The results of probing one member: connection attempts from every host, and the state of its own host."""
 
 from __future__ import annotations
 
@@ -9,11 +8,11 @@ from enum import StrEnum
 from etcdtui.model.cluster.platform import DiskSpace, TimeSource
 from etcdtui.model.problems import Problem
 
-KILLED = frozenset({0, 130, 137, 143})  # exit codes of a process that was told to end, or killed
+KILLED = frozenset({0, 130, 137, 143})  # the process was asked to stop, or was killed
 
 
 class Port(StrEnum):
-    """Which of a member's two ports."""
+    """One of a member's two ports."""
 
     CLIENT = "client"
     PEER = "peer"
@@ -21,8 +20,10 @@ class Port(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Shown:
-    """The certificate presented by a server. Dates in epoch seconds; ``names``: host
-    names and addresses it is valid for."""
+    """The certificate that a server presented.
+
+    Dates are in epoch seconds. ``names`` are the host names and addresses that it is valid for.
+    """
 
     subject: str = ""
     issuer: str = ""
@@ -33,7 +34,7 @@ class Shown:
 
 @dataclass(frozen=True, slots=True)
 class Page:
-    """An HTTP response."""
+    """The HTTP response of a health endpoint."""
 
     status: int
     body: str = ""
@@ -41,8 +42,10 @@ class Page:
 
 @dataclass(frozen=True, slots=True)
 class Try:
-    """Connection attempt from one host to one port: TCP, TLS, HTTP. ``verified``: openssl's
-    error code, 0 for a valid certificate."""
+    """An attempt to connect from one host to one port, through TCP, TLS and HTTP.
+
+    ``verify_code`` is openssl's error code, which is 0 for a valid certificate.
+    """
 
     host: str
     port: Port
@@ -50,7 +53,7 @@ class Try:
     connected: bool = False
     certificate: Shown | None = None
     verified: int | None = None
-    verdict: str = ""  # openssl's message for ``verified``
+    verdict: str = ""  # openssl's message for ``verify_code``
     health: Page | None = None
     readyz: Page | None = None
     problem: Problem | None = None  # why the attempt failed
@@ -62,7 +65,7 @@ class Try:
 
 @dataclass(frozen=True, slots=True)
 class Signature:
-    """A known message in etcd's log. ``weight``: high for fatal ones; ``at``: epoch seconds."""
+    """A known message in etcd's log. ``weight`` is high if it is fatal, and ``at`` is in epoch seconds."""
 
     name: str
     sentence: str
@@ -73,7 +76,7 @@ class Signature:
 
 
 class Startup(StrEnum):
-    """Start-up phases of the container before etcd serves."""
+    """The phases that the container goes through before etcd serves requests."""
 
     OVER = ""
     MEMBERS = "it asks the other members for the member list"
@@ -92,12 +95,12 @@ class ContainerSeen:
     started: float | None = None  # epoch seconds
     ended: float | None = None
     reason: str = ""
-    # process state of the kernel: R and S run, T is stopped, D waits for a disk, Z is a zombie
+    # The kernel's process state: R and S are running, T is stopped, D is waiting for a disk, Z is a zombie.
     process: str = ""
     last_lines: tuple[str, ...] = ()
     signatures: tuple[Signature, ...] = ()
-    startup: Startup = Startup.OVER  # the present phase, or the one in which it ended
-    peer_url: str = ""  # of its member; empty if unknown
+    startup: Startup = Startup.OVER  # the current phase, or the one in which it exited
+    peer_url: str = ""  # the member's peer URL; empty if unknown
 
     @property
     def running(self) -> bool:
@@ -105,46 +108,50 @@ class ContainerSeen:
 
     @property
     def killed(self) -> bool:
-        """It did not end by itself."""
+        """Whether the container was stopped from outside instead of exiting by itself."""
         return not self.running and self.exit_code in KILLED
 
     @property
     def last_words(self) -> str:
-        """The reason it ended: the message of a panic, otherwise the last log line."""
+        """The reason why the container exited: its panic message, or else its last log line."""
         panics = [line for line in self.last_lines if line.startswith(("panic: ", "fatal error: "))]
         return (panics or list(self.last_lines) or ["nothing"])[-1]
 
 
 @dataclass(frozen=True, slots=True)
 class DataSeen:
-    """etcd's data folder. Sizes in bytes; None for missing parts."""
+    """etcd's data directory. Sizes are in bytes, and None stands for a missing part."""
 
     path: str
     present: bool = False
     database: int | None = None
     wal_files: int | None = None
-    rewritten: float | None = None  # last write to the new file of a defragmentation, epoch seconds
-    rewritten_since: float | None = None  # creation of that file, if the file system tells
+    # When a defragmentation last wrote to its new file, in epoch seconds.
+    rewritten: float | None = None
+    # When that file was created, if the filesystem records it.
+    rewritten_since: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class HostSeen:
-    """Present state of the member's own host."""
+    """The current state of the member's own host."""
 
     name: str
     hostname: str = ""
     clock_offset: float | None = None  # host clock minus local clock in seconds
-    manifest: bool | None = None  # whether etcd's static pod manifest is in the kubelet's folder
+    # Whether etcd's static pod manifest is in the kubelet's directory.
+    manifest: bool | None = None
     manifest_path: str = ""
     runtime: bool = False  # whether the container runtime responded
     containers: tuple[ContainerSeen, ...] = ()  # newest first
     kubelet: str = ""  # state of the systemd unit: active, inactive, failed
     data: DataSeen | None = None
     disk: DiskSpace | None = None
-    load: float | None = None  # runnable processes for each processor, averaged over a minute
+    load: float | None = None  # runnable processes per CPU, averaged over a minute
     time_source: TimeSource | None = None  # None without chrony
-    clock_error: float = 0.0  # seconds by which ``clock_offset`` may be wrong after a slow answer
-    whole: bool = True  # False: seen from etcd's pod, which shows neither processes nor services
+    clock_error: float = 0.0  # possible error of ``clock_offset`` after a slow response
+    # False if inspected from the etcd pod, which shows neither processes nor services.
+    whole: bool = True
 
     @property
     def container(self) -> ContainerSeen | None:
@@ -152,14 +159,14 @@ class HostSeen:
 
     @property
     def signatures(self) -> tuple[Signature, ...]:
-        """Known log messages of all containers, highest weight first."""
+        """The known log messages of all containers, highest weight first."""
         found: dict[str, Signature] = {}
         for signature in (s for container in self.containers for s in container.signatures):
             found.setdefault(signature.name, signature)
         return tuple(sorted(found.values(), key=lambda s: -s.weight))
 
 
-# States of an instance in lower case. AWS's "terminated" is final; Google Cloud's is a stopped machine.
+# Instance states in lower case. "terminated" is final on AWS, but means a stopped machine on Google Cloud.
 _GONE_STATES = frozenset({"deleted", "deleting"})
 _STOPPED_STATES = frozenset(
     {
@@ -179,19 +186,22 @@ _AWS_KIND, _GCP_KIND = "AWSMachineProviderConfig", "GCPMachineProviderSpec"
 
 @dataclass(frozen=True, slots=True)
 class MachineSeen:
-    """The Machine of the member's node; without a name if the Machine API has none."""
+    """The Machine of the member's node. ``name`` is empty if the Machine API has no such Machine."""
 
     name: str = ""
     phase: str = ""  # Running, Failed, Deleting, …
     state: str = ""  # state reported by the provider: running, stopped, terminated
     message: str = ""
     bare_metal: bool = False  # without a cloud provider
-    provider_kind: str = ""  # of its providerSpec
+    provider_kind: str = ""  # the kind of its providerSpec
 
     @property
     def away(self) -> bool:
-        """Whether it cannot be started again. A missing Machine does not show that: a host may have been
-        installed by hand, and a deleted Machine takes its Node along."""
+        """Whether the machine can never be started again.
+
+        A missing Machine is not evidence of that: the host may have been installed manually, and deleting a
+        Machine also deletes its Node.
+        """
         state = self.state.lower()
         terminated = self.provider_kind == _AWS_KIND and state in ("terminated", "shutting-down")
         return terminated or state in _GONE_STATES or self.phase in ("Failed", "Deleting")
@@ -204,7 +214,9 @@ class MachineSeen:
 
 @dataclass(frozen=True, slots=True)
 class Probe:
-    """Probe results received so far. ``unasked``: unusable hosts with the reason."""
+    """The probe results received so far. ``skipped_hosts`` are the hosts that could not be used, with the
+    reason.
+    """
 
     began: float = 0.0  # epoch seconds
     tries: tuple[Try, ...] = ()
@@ -213,7 +225,8 @@ class Probe:
     unasked: tuple[tuple[str, Problem], ...] = ()
     pending: tuple[str, ...] = ()  # descriptions of the outstanding results
     took: float | None = None  # seconds; None while results are outstanding
-    machine: MachineSeen | None = None  # None: not queried, or the cluster has no Machines
+    # None if not queried, or if the cluster has no Machines.
+    machine: MachineSeen | None = None
 
     @property
     def complete(self) -> bool:

@@ -1,6 +1,7 @@
-"""Quorum arithmetic: number of voters, required majority, permitted removals.
+"""Quorum arithmetic: the number of voters, the required majority, and which removals are safe.
 
-Learners do not vote; members that never started count as voters (etcd FAQ; observed with 3.4 and 3.5).
+Learners do not vote. Members that never started count as voters (see the etcd FAQ; observed with 3.4 and
+3.5).
 """
 
 from __future__ import annotations
@@ -15,19 +16,19 @@ from etcdtui.refusals import Refusal
 
 @dataclass(frozen=True, slots=True)
 class Quorum:
-    """Number of voters and of healthy ones."""
+    """The number of voters, and how many of them are healthy."""
 
     voters: int
     healthy: int
 
     @property
     def needed(self) -> int:
-        """Required majority: floor(voters / 2) + 1."""
+        """The required majority, floor(voters / 2) + 1."""
         return self.voters // 2 + 1
 
     @property
     def after_removal(self) -> int:
-        """Required majority after the removal of a voter."""
+        """The majority that is required once a voter has been removed."""
         return (self.voters - 1) // 2 + 1
 
     @property
@@ -36,42 +37,44 @@ class Quorum:
 
     @property
     def tolerance(self) -> int:
-        """Number of further failures that keep the quorum; 0 if it is already lost."""
+        """How many more members can fail without losing quorum. It is 0 if quorum is already lost."""
         return max(0, self.healthy - self.needed) if self.voters else 0
 
 
 @dataclass(frozen=True, slots=True)
 class CheckResult:
-    """Permission with a sentence for the user in both cases. ``facts``: JSON-compatible values for code
-    that uses the result later, by name."""
+    """Whether an action is allowed, with a reason for the user in either case.
+
+    ``facts`` holds named, JSON-compatible values for code that uses the result later.
+    """
 
     allowed: bool
     reason: str
     facts: Mapping[str, Any] = field(default_factory=dict)
-    code: Refusal = Refusal.UNSPECIFIED  # of a refusal
+    code: Refusal = Refusal.UNSPECIFIED  # set when the action is refused
 
 
 def quorum_of(members: Collection[Member], healthy: Collection[int]) -> Quorum:
-    """Quorum of these members; ``healthy``: IDs of the healthy ones."""
+    """Return the quorum of ``members``, given the IDs of the healthy ones."""
     voters = [m for m in members if not m.learner]
     return Quorum(len(voters), sum(1 for m in voters if m.id in healthy))
 
 
 def without(members: Collection[Member], healthy: Collection[int], target: int) -> str:
-    """Arithmetic of a removal, for example: 2 of 2 healthy after it, 2 needed; now 2 of 3."""
+    """Describe how a removal affects quorum, such as "2 of 2 healthy afterwards, 2 needed; now 2 of 3"."""
     now = quorum_of(members, healthy)
     after = quorum_of([m for m in members if m.id != target], healthy)
     if not after.voters:
         return "no voting member is left"
-    after_it = f"{after.healthy} of {after.voters} healthy after it, {after.needed} needed"
+    after_it = f"{after.healthy} of {after.voters} healthy afterwards, {after.needed} needed"
     return f"{after_it}; now {now.healthy} of {now.voters}"
 
 
 def may_remove(members: Collection[Member], healthy: Collection[int], target: int) -> CheckResult:
-    """Whether the healthy members without ``target`` would still have a quorum.
+    """Check that the healthy members would still have quorum without the target.
 
-    Stricter than etcd's own check, which allows the removal of a healthy leader
-    while another voter never started.
+    This is stricter than etcd's own check, which allows a healthy leader to be removed while another voter
+    has never started.
     """
     member = next((m for m in members if m.id == target), None)
     if member is None:
@@ -97,5 +100,5 @@ def may_remove(members: Collection[Member], healthy: Collection[int], target: in
         return no("quorum would be lost")
     if not member.learner and target in healthy and failed:
         return no(f"it is healthy. Replace {', '.join(failed)} instead")
-    why = "it is a learner and does not vote" if member.learner else "quorum is kept"
+    why = "it is a learner and does not vote" if member.learner else "quorum holds"
     return CheckResult(True, f"Safe to remove {member.label}: {why}. Members: {sums}.")

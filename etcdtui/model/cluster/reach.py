@@ -1,4 +1,4 @@
-"""Access paths to a host."""
+"""The methods by which a host can be accessed."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from enum import StrEnum
 
 
 class Reach(StrEnum):
-    """How a host is accessed. The plain API reaches only etcd's pod, not the host."""
+    """How a host is accessed. Plain API access reaches only the etcd pod, not the host."""
 
     SSH = "ssh"
     API = "api"  # exec into etcd's own pod
@@ -23,5 +23,5 @@ class Reach(StrEnum):
 
     @property
     def by(self) -> str:
-        """The access path as part of a sentence."""
+        """The access method as a phrase for use in a sentence."""
         return "over SSH" if self is Reach.SSH else "through the API"

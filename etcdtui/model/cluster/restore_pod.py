@@ -1,6 +1,7 @@
-"""The pods that OpenShift's restore scripts start in the place of etcd's own. Pure.
+"""The pods that OpenShift's restore scripts start instead of the regular etcd pod.
 
-One stays until the etcd operator installs a revision on its node, and must not be restarted until then.
+Such a pod stays until the etcd operator installs a revision on its node, and must not be restarted before
+then.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from enum import StrEnum
 
 
 class RestorePod(StrEnum):
-    """The value is the part of the pod's command that no other etcd pod has."""
+    """A kind of restore pod. The value is the part of its command that no other etcd pod has."""
 
     BACKUP = "snapshot restore"
     QUORUM = "--force-new-cluster"
@@ -17,8 +18,8 @@ class RestorePod(StrEnum):
     @property
     def restart_effect(self) -> str:
         if self is RestorePod.QUORUM:
-            return "each start of that pod drops all other members"
-        return "that pod does not start a second time"
+            return "that pod drops all other members every time it starts"
+        return "that pod cannot start a second time"
 
 
 def recognize_restore_pod(command: str) -> RestorePod | None:

@@ -1,4 +1,5 @@
-"""Members that no control plane node needs, left by the installation or by an earlier setup of a host. Pure.
+"""Detects members that no control plane node needs, left over from the installation or a host's earlier
+setup.
 
 Such a member is removed without a replacement.
 """
@@ -13,7 +14,7 @@ BOOTSTRAP = "etcd-bootstrap"  # the installer's member, on a machine that is not
 
 
 def surplus(view: ClusterView, member: Member) -> bool:
-    """Whether this member has no vote and every control plane node has another member."""
+    """Return whether the member is not voting and every control plane node has another member."""
     rows = [row for row in judge(view).members if row.member.listed]
     if any(row.member.id == member.id and row.votes for row in rows):
         return False
@@ -24,14 +25,15 @@ def surplus(view: ClusterView, member: Member) -> bool:
     if not voting or not voting <= nodes or not _complete(view, len(nodes), beside):
         return False  # some nodes are unknown or missing
     if not member.started:
-        return nodes <= voting  # otherwise it may be the new member of the node without one
+        # Otherwise it may be the new member of a node that has none yet.
+        return nodes <= voting
     return nodes <= {row.member.name for row in others} and (
         member.name not in nodes or member.name in voting
     )
 
 
 def _nodes(view: ClusterView) -> set[str]:
-    """Names of the control plane nodes from the API, or without one from the configured hosts."""
+    """Return the names of the control plane nodes, or of the configured hosts if no API is configured."""
     if view.api_configured:
         facts = view.api.current(view.now, FRESH_API)
         return {node.name for node in facts.nodes} if facts else set()
@@ -39,10 +41,14 @@ def _nodes(view: ClusterView) -> set[str]:
 
 
 def _complete(view: ClusterView, nodes: int, others: int) -> bool:
-    """Whether all expected control plane nodes exist; ``others``: number of other members.
+    """Return whether all expected control plane nodes exist.
 
-    If the expected number is unknown, it is odd and at least one for each of them.
-    With two nodes, a third is missing.
+    If the expected number is unknown, the node count must be odd and at least the number of other members.
+    Two nodes always mean that a third is missing.
     """
     wanted = view.api.value.replicas if view.api.value else 0
-    return nodes != 2 and (nodes >= wanted if wanted else nodes % 2 == 1 and nodes >= others)
+    if nodes == 2:
+        return False
+    if wanted:
+        return nodes >= wanted
+    return nodes % 2 == 1 and nodes >= others

@@ -1,4 +1,4 @@
-"""Everything known about one cluster at one instant; each part has its own age and problem."""
+"""Everything that is known about one cluster at one instant. Each part has its own age and problem."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ from etcdtui.model.identity_key import IdentityKey
 from etcdtui.model.members import DiskMetrics, EndpointStatus, Member, MemberList
 from etcdtui.model.readings import Reading
 
-FRESH = 3.5  # seconds for which a reading of a fast source (1 Hz) is current
-FRESH_ETCDCTL = 16.0  # the same for endpoints queried by etcdctl every 5 s
+FRESH = 3.5  # how long a reading from a 1 Hz source stays current
+FRESH_ETCDCTL = 16.0  # the same for endpoints that etcdctl queries every 5 s
 FRESH_API = 35.0
 FRESH_METRICS = 35.0
 FRESH_HOST = 50.0
-BACKUP_AGE = 24 * 3600.0  # default for the seconds after which the last verified backup is too old
+BACKUP_AGE = 24 * 3600.0  # After this long, the latest verified backup is too old.
 
 
 class Transport(StrEnum):
@@ -37,7 +37,8 @@ class Transport(StrEnum):
 
     NONE = ""
     PIPE = "pipe"  # warm HTTP connection to the gRPC gateway through SSH
-    ETCDCTL = "etcdctl"  # one etcdctl process for each query: slower, with more load for the host
+    # One etcdctl process per query, which is slower and puts more load on the host.
+    ETCDCTL = "etcdctl"
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,43 +54,50 @@ class EndpointView:
     metrics: Reading[DiskMetrics] = field(default_factory=Reading)
     way: Transport = Transport.NONE
     port: int | None = None  # port of its HTTP gateway, if that is used
-    asked_through: str = ""  # the query host of its last answer or failure
-    indexes: tuple[tuple[float, int], ...] = ()  # its last raft indexes with their times, oldest first
-    diskless: LatencySeries = field(default_factory=LatencySeries)  # only while it seems slow
-    # With their times, oldest first, also from earlier runs: leader changes of this process, database sizes.
+    asked_through: str = ""  # where its latest response or failure came from
+    # Recent raft indexes with their times, oldest first.
+    indexes: tuple[tuple[float, int], ...] = ()
+    # measured only while the member seems slow
+    diskless: LatencySeries = field(default_factory=LatencySeries)
+    # The process's leader changes and the database sizes with their times, oldest first. Includes earlier
+    # runs.
     change_history: tuple[tuple[float, int], ...] = ()
     size_history: tuple[tuple[float, int], ...] = ()
 
     @property
     def fresh(self) -> float:
-        """Seconds for which its last response is current."""
+        """The number of seconds for which the endpoint's last response stays current."""
         return FRESH_ETCDCTL if self.way is Transport.ETCDCTL else FRESH
 
     @property
     def took(self) -> float | None:
-        """Duration of etcdctl's last health check in seconds, including TCP and TLS set-up: not a latency."""
+        """How long etcdctl's last health check took, in seconds. It includes TCP and TLS setup, so it is not
+        a latency.
+        """
         reads = self.reads.value
         return reads.linearizable if self.way is Transport.ETCDCTL and reads else None
 
 
 @dataclass(frozen=True, slots=True)
 class HostView:
-    """A control plane host. ``link``: round trip over the present access path, in seconds."""
+    """A control plane host. ``link`` is the round trip over the current access method, in seconds."""
 
     name: str
     address: str
     node: str = ""  # its node name, once known
     link: Reading[float] = field(default_factory=Reading)
     facts: Reading[HostFacts] = field(default_factory=Reading)
-    missing: tuple[str, ...] = ()  # sentences about tools missing on this host for queries to etcd
+    # A message for each tool that this host lacks for querying etcd.
+    missing: tuple[str, ...] = ()
     reach: Reach = Reach.SSH
-    awaits_ssh: bool = False  # reached through the API, while an attempt over SSH is under way
-    disk_history: tuple[tuple[float, int], ...] = ()  # when its data disk held how many bytes, oldest first
+    awaits_ssh: bool = False  # reached through the API while an SSH attempt is in progress
+    # The used bytes of the data disk with their times, oldest first.
+    disk_history: tuple[tuple[float, int], ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterView:
-    """The cluster at one instant. ``now``: epoch seconds, ``speaking``: the query host."""
+    """The cluster at one instant. ``now`` is in epoch seconds."""
 
     name: str
     now: float
@@ -100,22 +108,25 @@ class ClusterView:
     api_configured: bool = False
     speaking: str = ""
     voices: int = 0  # number of usable query hosts
-    seen_from: tuple[str, ...] = ()  # hosts from which the present problem was checked
+    seen_from: tuple[str, ...] = ()  # The hosts from which the current problem was checked.
     started: float = 0.0
     read_only: bool = False
-    writing: frozenset[tuple[str, str]] = frozenset()  # (host, stamp) of backups being written
-    places: tuple[LocationView, ...] = ()  # this machine and stores; of hosts only backups with a manifest
+    writing: frozenset[tuple[str, str]] = frozenset()  # (host, stamp) pairs
+    # This machine and the stores. For hosts, it holds only the backups that have a manifest.
+    places: tuple[LocationView, ...] = ()
     max_backup_age: float = BACKUP_AGE
     stored_openshift: ClusterVersion = field(default_factory=ClusterVersion)
     probes: Mapping[int, Probe] = field(default_factory=dict, hash=False)  # of unhealthy members, by ID
-    profile: Profile | None = None  # the last one, however old
-    audit: Audit | None = None  # read only on request
+    profile: Profile | None = None  # the latest profile, however old
+    audit: Audit | None = None  # fetched only on request
     history: History = field(default_factory=History, hash=False, repr=False)
     recorded: Recorded = field(default_factory=Recorded, hash=False, repr=False)
 
     @property
     def openshift(self) -> ClusterVersion:
-        """Cluster ID and release from the API, or else from etcd; the ID also from an earlier run."""
+        """The cluster ID and release from the API, or else from etcd. The ID may also come from an earlier
+        run.
+        """
         facts, stored = self.api.value, self.stored_openshift
         if facts is None:
             return stored
@@ -123,18 +134,24 @@ class ClusterView:
 
     @property
     def openshift_remembered(self) -> bool:
-        """Whether the ID is from an earlier run, which keeps no release: the
-        cluster may have been reinstalled since."""
+        """Whether the cluster ID comes from an earlier run, so that the cluster may have been reinstalled
+        since.
+
+        An earlier run saves only the ID, not the release.
+        """
         return bool(self.openshift.cluster_id) and not self.openshift.version
 
     def endpoint_of(self, member: Member) -> EndpointView | None:
-        """The member's endpoint, by member ID if known, otherwise by URL."""
+        """Return the member's endpoint, matched by member ID if that is known, and otherwise by URL."""
         by_id = next((e for e in self.endpoints if e.member_id == member.id), None)
         return by_id or next((e for e in self.endpoints if e.url in member.client_urls), None)
 
     def best_endpoint(self) -> EndpointView | None:
-        """The best member for reading its own data: a voter rather than a learner, one with a quick disk, a
-        follower rather than the busier leader, then the highest applied index. None if none answers."""
+        """Return the best endpoint to read a member's local data from, or None if none responds.
+
+        In order of importance, prefer a voter to a learner, a fast disk to a slow one, a follower to the
+        busier leader, and the highest applied index.
+        """
 
         def rank(endpoint: EndpointView) -> tuple[bool, bool, bool, int]:
             status, metrics = endpoint.status.value, endpoint.metrics.value
@@ -146,20 +163,24 @@ class ClusterView:
         return min(answering, key=rank, default=None)
 
     def host_of(self, member: Member) -> HostView | None:
-        """The member's host: OpenShift names members after their nodes. A former
-        member with a reused name has none."""
+        """Return the member's host, matched by name because OpenShift names members after their nodes.
+
+        A former member whose name has been reused has no host.
+        """
         return self._host_called(member.name) if self.holds_name(member) else None
 
     def holds_name(self, member: Member) -> bool:
-        """Whether host, node and pod of this name belong to the member."""
+        """Return whether the host, node and pod with the member's name belong to this member."""
         holder = self.holder_of_name(member)
         return holder is not None and holder.id == member.id
 
     def holder_of_name(self, member: Member) -> Member | None:
-        """The member that owns the host, node and pod of this name: usually ``member`` itself.
+        """Return the member that owns the host, node and pod with this name, which is usually ``member``
+        itself.
 
-        A host rebuilt with the same name may leave its former member in the list. The owner has the node's
-        address, or else responded last; None if neither decides.
+        A host that was rebuilt under the same name may leave its former member in the list. The owner is then
+        the member with the node's address, or else the one that responded last. Return None if neither
+        settles it.
         """
         listed = self.members.value.members if self.members.value else ()
         alike = [m for m in listed if m.name and m.name == member.name]
@@ -167,9 +188,9 @@ class ClusterView:
             return member
         nodes = self.api.value.nodes if self.api.value else ()
         host = self._host_called(member.name)
-        places = [node.address for node in nodes if node.name == member.name] or [
-            host.address if host else ""
-        ]
+        places = [node.address for node in nodes if node.name == member.name]
+        if not places:
+            places = [host.address if host else ""]
         there = [m for m in alike if m.host_address in places]
         if len(there) == 1:
             return there[0]
@@ -188,21 +209,24 @@ class ClusterView:
 
     @property
     def backups(self) -> tuple[BackupSet, ...]:
-        """Backups on all hosts, newest first, including hosts that stopped responding."""
+        """The backups on all hosts, newest first, including hosts that have stopped responding."""
         files = tuple(IdentityKey(h.facts.value.backups) for h in self.hosts if h.facts.value)
         clocks = tuple((h.name, h.facts.value.clock) for h in self.hosts if h.facts.value)
         return _joined(files, self.writing | frozenset(self._being_written()), clocks)
 
     @property
     def known_backups(self) -> tuple[Backup, ...]:
-        """Backups in all locations, newest first, including locations that cannot be listed now."""
+        """The backups in all locations, newest first, including locations that cannot be listed right now."""
         placed = tuple(IdentityKey(p.sets.value) for p in self.places if p.sets.value is not None)
         zones = {h.facts.value.utc_offset for h in self.hosts if h.facts.value}
-        return _known(IdentityKey(self.backups), placed, HostClock(zones.pop() if len(zones) == 1 else None))
+        clock = HostClock(zones.pop() if len(zones) == 1 else None)
+        return _known(IdentityKey(self.backups), placed, clock)
 
     def _being_written(self) -> Iterator[tuple[str, str]]:
-        """(host, stamp) of backups that are being copied to a host, or written by a running job: files newer
-        than its start."""
+        """Yield (host, stamp) for each backup that is being copied to a host or written by a running job.
+
+        Files that are newer than the start of a running job are attributed to that job.
+        """
         for host in self.hosts:
             facts = host.facts.value
             if facts is None:
@@ -217,7 +241,7 @@ class ClusterView:
                     yield found.host, stamp_of(found.name)
 
 
-# Cached: each redraw needs the backups, which may be thousands. They are joined once for each listing.
+# Every redraw needs the backups, of which there may be thousands, so they are grouped only once per listing.
 
 
 @lru_cache(maxsize=16)
@@ -240,7 +264,10 @@ def _known(
     placed: tuple[IdentityKey[tuple[BackupCopy, ...]], ...],
     clock: HostClock,
 ) -> tuple[Backup, ...]:
-    """``clock``: has the time zone of the hosts if all share one."""
+    """Merge the backups on the hosts with the copies in all other locations.
+
+    ``clock`` carries the hosts' time zone if they all share one.
+    """
     everywhere = [one for sets in placed for one in sets.value]
     off_hosts = [
         one if one.manifest else replace(one, set=replace(one.set, clock=clock))

@@ -1,1 +1,1 @@
-"""Diagnosis of one unhealthy member: probe results, rules, cause, advice."""
+"""Diagnosis of one unhealthy member: the rules that turn probe results into a cause and advice."""

@@ -1,6 +1,7 @@
-"""Rules that derive a cause from evidence, ordered by how much they explain; the first match decides. Pure.
+"""The rules that derive a cause from the evidence. The first rule that matches wins.
 
-Rules for members that do not respond are in ``unreachable_rules``.
+They are ordered by how much they explain. The rules for members that do not respond are in
+``unreachable_rules``.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ _BY_CODE = {9: Cause.NOT_YET_VALID, 10: Cause.EXPIRED, 62: Cause.MISNAMED, 64: C
 
 
 def diagnose(e: Evidence) -> Diagnosis:
-    """The cause that explains most of the evidence."""
+    """Return the diagnosis that explains most of the evidence."""
     for rule in _RULES:
         found = rule(e)
         if found is not None:
@@ -38,7 +39,7 @@ def diagnose(e: Evidence) -> Diagnosis:
 
 
 def _impostor(e: Evidence) -> Diagnosis | None:
-    """A member at whose address something answers is not removed: that has to be stopped first."""
+    """Detect a different etcd at the member's address, which must be stopped before any removal."""
     problem = e.row.problem
     if e.row.state is not MemberState.FOREIGN or problem is None:
         return None
@@ -46,7 +47,8 @@ def _impostor(e: Evidence) -> Diagnosis | None:
     other = bool(listed_now and status and status.cluster_id != listed_now.cluster_id)
     mine = e.own_asked and e.running and e.said("alien") is not None
     cause, sure = Cause.IMPOSTOR, _sure(e, 1)
-    what = f"another etcd answers at {e.name}'s address{', of another cluster' if other else ''}"
+    cluster_note = ", from another cluster" if other else ""
+    what = f"another etcd responds at {e.name}'s address{cluster_note}"
     if other and mine:
         cause, sure = Cause.OTHER_CLUSTER, Sure.CERTAIN
         what = f"etcd on {e.name} belongs to another cluster"
@@ -57,22 +59,22 @@ def _impostor(e: Evidence) -> Diagnosis | None:
 
 
 def _former(e: Evidence) -> Diagnosis | None:
-    """Its host was rebuilt with a new member; the old one stayed in the list."""
+    """Detect a member that stayed in the member list after its host was rebuilt with a new member."""
     member, heir = e.row.member, e.namesake
     if e.answers or (heir is None and not e.serves_another):
         return None
     if not e.unreached:  # not enough evidence for a removal
-        reason = "another service answers there" if e.tries else "it could not be checked"
-        what = f"{e.name} has no host of its own, {reason}"
+        reason = "another service responds there" if e.tries else "it could not be checked"
+        what = f"{e.name} has no host of its own: {reason}"
         return Diagnosis(Cause.UNKNOWN, what, sure=Sure.UNSURE, by_silence=not e.tries)
     if heir is not None:
         what = f"{e.name} is a former member: its host was rebuilt"
-        first = f"the member at {heir.member.apart} answers and has the host: do not touch it"
+        first = f"the member at {heir.member.apart} is responding and owns the host; do not touch it"
     else:
         url = e.on_host.peer_url if e.on_host else ""
         where = "" if member.apart else f" at {member.address}"
         what = f"{e.name}{where} is a former member: its host has another address"
-        first = f"etcd on its host is another member: {url}"
+        first = f"the etcd on its host is a different member: {url}"
     step = "" if e.health.quorum.present else "Start the other members first, then remove it"
     sure = Sure.CERTAIN if len({t.host for t in e.tries}) > 1 else Sure.LIKELY
     late = not e.all_are(Fault.REFUSED, Fault.UNREACHABLE)
@@ -82,38 +84,40 @@ def _former(e: Evidence) -> Diagnosis | None:
 
 
 def _unneeded(e: Evidence) -> Diagnosis | None:
-    """A member left by the installation, or added and never started."""
+    """Detect a member that is left over from the installation, or was added and never started."""
     if e.answers or not surplus(e.view, e.row.member):
         return None
-    because = ("every control plane node has a member beside it", *seen_by(e))
+    because = ("every control plane node already has another member", *seen_by(e))
     return Diagnosis(Cause.FORMER, f"no control plane node needs {e.name}", because, Sure.CERTAIN)
 
 
 def _namesakes_down(e: Evidence) -> Diagnosis | None:
-    """The owner of the host is unknown, so neither member may be removed."""
+    """Detect two failed members with the same name. Neither may be removed, as either may own the host."""
     name = e.row.member.name
     if e.view.holder_of_name(e.row.member) is not None or not e.unreached:
         return None
     return Diagnosis(
         Cause.PROCESS_ENDED,
-        f"two members are called {name}, and both are down",
+        f"two members are named {name}, and both are down",
         seen_by(e),
         Sure.LIKELY,
-        f"Start etcd on {name}. Remove neither before one of them answers",
+        f"Start etcd on {name}. Do not remove either until one of them responds",
     )
 
 
 def _another_machine(e: Evidence) -> Diagnosis | None:
-    """Another machine has the address: its files and processes say nothing about the member."""
+    """Detect a different machine at the member's address. Its files and processes say nothing about the
+    member.
+    """
     if not e.stranger or e.row.current:
         return None
     address = e.row.host.address if e.row.host else "its address"
-    because = [f"the machine that answers over SSH at {address} is called {e.stranger}"]
+    because = [f"the machine that responds over SSH at {address} is named {e.stranger}"]
     away = e.node_gone or (e.node is not None and not e.node.ready)
     if away:
         because.append(f"its node is {'deleted' if e.node_gone else 'not Ready'}")
     if e.unreached:
-        because.append(f"no etcd answers there, checked from {hosts_of(e.tries)}")
+        because.append(f"no etcd responds there, checked from {hosts_of(e.tries)}")
     sure = Sure.CERTAIN if len(because) > 1 else Sure.LIKELY
     what = f"another machine has {e.name}'s address: {e.stranger}"
     return Diagnosis(Cause.IMPOSTOR, what, tuple(because), sure)
@@ -132,7 +136,9 @@ def _unstarted(e: Evidence) -> Diagnosis | None:
 
 
 def _certificate(e: Evidence) -> Diagnosis | None:
-    """Certificate at the client port; the member can still work with its peers."""
+    """Detect an invalid certificate. If only the client port is affected, the member can still work with its
+    peers.
+    """
     bad = [t for t in (*e.tries, *e.peer_tries) if t.certificate is not None and t.verified]
     if not bad:
         return None
@@ -143,10 +149,14 @@ def _certificate(e: Evidence) -> Diagnosis | None:
     peers = [t for t in e.peer_tries if t.trusted]
     kind = "serving" if first.port is Port.CLIENT else "peer"
     if first.port is Port.CLIENT and peers:
-        because.append(f"its peer port works, seen from {hosts_of(peers)}: it likely still votes")
+        because.append(f"its peer port works from {hosts_of(peers)}, so it is probably still voting")
     if good:
-        because.append(f"{hosts_of(good)} accept it: compare the clocks and authorities of the hosts")
-    sure = Sure.UNSURE if good else Sure.CERTAIN if len({t.host for t in bad}) > 1 else Sure.LIKELY
+        because.append(f"it is accepted by {hosts_of(good)}; compare the hosts' clocks and CA bundles")
+        sure = Sure.UNSURE
+    elif len({t.host for t in bad}) > 1:
+        sure = Sure.CERTAIN
+    else:
+        sure = Sure.LIKELY
     facts = e.row.host.facts.value if e.row.host else None
     ends = [
         one.not_after
@@ -154,9 +164,11 @@ def _certificate(e: Evidence) -> Diagnosis | None:
         if one.bundle and one.signer == "etcd-signer"
     ]
     if cause is Cause.EXPIRED and ends and max(ends) < e.view.now:  # a renewal would gain nothing
-        what = f"signer of {e.name}'s certificates expired {age(e.view.now - max(ends))} ago"
+        expired_for = age(e.view.now - max(ends))
+        what = f"the signer of {e.name}'s certificates expired {expired_for} ago"
         return Diagnosis(Cause.TLS, what, tuple(because), sure, advise_rotation(e.view.api.value))
-    return Diagnosis(cause, f"{kind} certificate of {e.name} {_flaw(cause, first, e)}", tuple(because), sure)
+    error = _flaw(cause, first, e)
+    return Diagnosis(cause, f"{e.name}'s {kind} certificate {error}", tuple(because), sure)
 
 
 def _flaw(cause: Cause, tried: Try, e: Evidence) -> str:
@@ -165,11 +177,12 @@ def _flaw(cause: Cause, tried: Try, e: Evidence) -> str:
     if cause is Cause.EXPIRED and shown.not_after is not None and e.view.now > shown.not_after:
         return f"expired {age(e.view.now - shown.not_after)} ago"
     if cause is Cause.EXPIRED:
-        return "or of its authority expired"
+        return "or its CA has expired"
     if cause is Cause.NOT_YET_VALID:
         return "is not valid yet"
     if cause is Cause.MISNAMED:
-        return f"is for {listed(shown.names[:4]) or 'other names'}, not for {tried.target.rpartition(':')[0]}"
+        valid_names = listed(shown.names[:4]) or "other names"
+        return f"is for {valid_names}, not for {tried.target.rpartition(':')[0]}"
     return f"is signed by an unknown authority: {shown.issuer or 'no name'}"
 
 
@@ -196,13 +209,15 @@ def _leaderless(e: Evidence) -> Diagnosis | None:
             f"{quorum.healthy} of {quorum.voters} members healthy, {quorum.needed} needed",
             states,
         )
-        what = f"etcd on {e.name} runs, but the cluster has no quorum"
+        what = f"etcd on {e.name} is up, but the cluster has no quorum"
         return Diagnosis(Cause.NO_QUORUM, what, because, Sure.CERTAIN)
     stuck = [t for t in e.peer_tries if t.problem is not None and t.problem.fault in NO_WAY]
-    because = (f"the other members have a leader, {e.name} {in_words(e.row.state)}",)
+    state = in_words(e.row.state)
+    because = (f"the other members have a leader, but {e.name} {state}",)
     if stuck:
         because += (f"its peer port cannot be reached from {hosts_of(stuck)}",)
-    return Diagnosis(Cause.CUT_OFF, f"etcd on {e.name} runs, but is cut off from the other members", because)
+    what = f"etcd on {e.name} is up, but cut off from the other members"
+    return Diagnosis(Cause.CUT_OFF, what, because)
 
 
 def _alarm(e: Evidence) -> Diagnosis | None:
@@ -214,18 +229,20 @@ def _alarm(e: Evidence) -> Diagnosis | None:
         if e.row.status.corrupt_members:
             what = f"{e.name} holds different data than the other members"
             return Diagnosis(Cause.DIVERGED, what, because, Sure.CERTAIN)
-        what = "members hold different data, etcd cannot tell which one is wrong"
+        what = "members hold different data; etcd cannot tell which one is wrong"
         return Diagnosis(Cause.DIVERGED, what, because, Sure.UNSURE)
-    what = f"database of {e.name} is at its quota: etcd accepts no writes"
+    what = f"{e.name}'s database is at its quota: etcd is rejecting writes"
     return Diagnosis(Cause.QUOTA, what, because, Sure.CERTAIN)
 
 
 def _diagnose_kubelet(e: Evidence) -> Diagnosis | None:
-    """Containers keep running without it, and the node stays Ready for 40 s."""
+    """Detect a stopped kubelet on a healthy member. Its containers keep running, and the node stays Ready for
+    40 s.
+    """
     if not e.kubelet_trouble or not e.row.well:
         return None
-    what = f"kubelet of {e.name} {e.kubelet_trouble}, etcd still runs"
-    risk = "nothing restarts etcd if it ends"
+    what = f"{e.name}'s kubelet {e.kubelet_trouble}; etcd is still up"
+    risk = "nothing will restart etcd if it exits"
     if e.probe.own_problem is None:
         return Diagnosis(Cause.KUBELET_STOPPED, what, (risk,), Sure.CERTAIN)
     because = (e.probe.own_problem.message.rstrip("."), risk)
@@ -241,12 +258,13 @@ def clock(e: Evidence) -> Diagnosis | None:
     if others and sum(facts.shows_time(offset, error) for facts in seen) == len(others):
         return None  # if all hosts agree, the local clock is wrong
     way = "ahead" if offset > 0 else "behind"
-    because = [
-        f"{offset:+z.1f} s compared with this machine{f', give or take {error:.1f} s' if error else ''}"
-    ]
-    because += [f"the other hosts: {listed([f'{other:+z.1f} s' for other in others])}"] if others else []
+    margin = f", give or take {error:.1f} s" if error else ""
+    because = [f"{offset:+z.1f} s compared with this machine{margin}"]
+    if others:
+        formatted_offsets = [f"{other:+z.1f} s" for other in others]
+        because.append(f"the other hosts: {listed(formatted_offsets)}")
     sure = Sure.CERTAIN if others else Sure.LIKELY
-    what = f"clock of {e.name}'s host is {abs(offset):.0f} s {way}"
+    what = f"the clock on {e.name} is {abs(offset):.0f} s {way}"
     return Diagnosis(Cause.CLOCK, what, tuple(because), sure)
 
 
@@ -255,7 +273,8 @@ def _behind(e: Evidence) -> Diagnosis | None:
     if not e.row.current or (not learner and (e.row.lag is None or e.row.lag <= LAGGING)):
         return None
     lag = f"{e.row.lag} entries" if e.row.lag is not None else "an unknown number of entries"
-    what = f"{e.name} {'is a learner and ' * learner}catches up with the leader"
+    role = "a learner " if learner else ""
+    what = f"{e.name} is {role}catching up with the leader"
     return Diagnosis(Cause.CATCHING_UP, what, (f"{lag} behind the leader",), Sure.CERTAIN)
 
 
@@ -263,7 +282,7 @@ def _well(e: Evidence) -> Diagnosis | None:
     if not e.row.well or not e.row.current:
         return None
     good = [t for t in e.tries if t.problem is None]
-    seen = (f"it answers, seen from {hosts_of(good)}",) if good else ()
+    seen = (f"it responds to {hosts_of(good)}",) if good else ()
     own = e.probe.own
     # A slow response has no clock reading, and an earlier reading is outdated.
     timeless = own is not None and own.clock_offset is None
@@ -273,13 +292,13 @@ def _well(e: Evidence) -> Diagnosis | None:
     return Diagnosis(
         Cause.NOTHING,
         f"{e.name} is healthy{unseen}",
-        (*seen, "it confirmed a read through the quorum just now"),
+        (*seen, "it has just completed a quorum read"),
         Sure.CERTAIN if good and not timeless else Sure.LIKELY,
     )
 
 
 def _sure(e: Evidence, one: int) -> Sure:
-    """Certain if a second host or the member's own host confirms the view."""
+    """Return CERTAIN if more than ``host_threshold`` hosts, or the member's own host, confirm the view."""
     return Sure.CERTAIN if len({t.host for t in e.tries}) > one or e.own_asked else Sure.LIKELY
 
 

@@ -1,4 +1,4 @@
-"""Causes of a member's failure, certainty of a diagnosis, and treatments. Definitions only."""
+"""Defines the causes of a member's failure, the confidence of a diagnosis, and the remedy for each cause."""
 
 from __future__ import annotations
 
@@ -9,15 +9,15 @@ from etcdtui.model.hints import ReadKey, name_key, pick
 
 
 class Sure(StrEnum):
-    """Certainty of a diagnosis."""
+    """How certain a diagnosis is."""
 
     CERTAIN = "certain"  # independent sources agree
-    LIKELY = "likely"  # one source says so, none disagrees
+    LIKELY = "likely"  # one source says so, and none disagrees
     UNSURE = "unsure"  # too few responses, or sources disagree
 
 
 class Advice(StrEnum):
-    """Advised action for a member."""
+    """The action that is recommended for a member."""
 
     WAIT = "wait"
     RESTART = "restart"
@@ -28,7 +28,9 @@ class Advice(StrEnum):
 
 
 class Case(StrEnum):
-    """Chapters of the official documentation on replacing a member; NONE if no replacement is needed."""
+    """The chapter of the official documentation on replacing a member. NONE means that no replacement is
+    needed.
+    """
 
     NONE = ""
     MACHINE = "the machine is not running or the node is not ready"
@@ -37,7 +39,9 @@ class Case(StrEnum):
 
 
 class Cause(StrEnum):
-    """What is wrong. The values are public: they stand in JSON and in the journal, and never change."""
+    """What is wrong with a member. The values appear in JSON output and in the journal, and must never
+    change.
+    """
 
     NOTHING = "nothing"
     UNKNOWN = "unknown"
@@ -104,10 +108,11 @@ class Cause(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Treatment:
-    """Treatment of a cause. ``step``: the next safe step, starting with a verb; see ``word_step``.
+    """The default remedy for a cause.
 
-    ``command`` performs it or shows what it needs, ready to copy, to run on the member's host unless
-    ``anywhere``. {id}, {container}, {disk} and {secret} are replaced by the member's values.
+    ``step`` is the next safe step and starts with a verb; see ``format_default_step``. ``command`` is ready
+    to copy, and performs the step or shows what it needs. It must be run on the member's host unless
+    ``runs_anywhere`` is set. {id}, {container}, {disk} and {secret} are replaced with the member's values.
     """
 
     advice: Advice
@@ -118,35 +123,35 @@ class Treatment:
 
 
 _MACHINE, _CRASH = Case.MACHINE, Case.CRASH_LOOP
-# After it the etcd operator issues a new certificate, but only while all members are healthy: an invalid one
-# takes more than a command.
+# Once the secret is deleted, the etcd operator issues a new certificate, but only while all members are
+# healthy. A certificate that is already invalid therefore takes more than this command.
 _NEW_SECRET = "oc delete secret -n openshift-etcd {secret}"
 _NEW_ONE = "Have a new one issued. Do not replace the member"
-_AUDIT = "Name the account from the audit log: {audit}"
+_AUDIT = "Identify the account from the audit log: {audit}"
 DIAGNOSE_AGAIN = "Diagnose it again while it is slow. Do not remove the member"
 START_KUBELET = "sudo systemctl start kubelet"
-START_WITHOUT_API = "Start the kubelet over SSH or its console"
+START_WITHOUT_API = "Start the kubelet over SSH or from the console"
 
 TREATMENTS: dict[Cause, Treatment] = {
     Cause.NOTHING: Treatment(Advice.LEAVE, "No action needed"),
     Cause.UNKNOWN: Treatment(
         Advice.LEAVE, "Read its log ({logs}), then diagnose again{again}. Do not remove it"
     ),
-    Cause.ASKING: Treatment(Advice.WAIT, "Wait: a busy host answers late"),
-    Cause.UNASKED: Treatment(Advice.LEAVE, "Repair the access to a host first: SSH, or the API"),
+    Cause.ASKING: Treatment(Advice.WAIT, "Wait: a busy host responds slowly"),
+    Cause.UNASKED: Treatment(Advice.LEAVE, "First restore access to a host, over SSH or the API"),
     Cause.GONE: Treatment(Advice.LEAVE, "Compare the member list with what you expect"),
-    Cause.UNSTARTED: Treatment(Advice.WAIT, "Wait until it is started. It already counts for the quorum"),
+    Cause.UNSTARTED: Treatment(Advice.WAIT, "Wait for it to start. It already counts toward quorum"),
     Cause.STARTING: Treatment(Advice.WAIT, "Wait up to 3 minutes. Do not restart it"),
     Cause.UNLISTED: Treatment(
         Advice.WAIT,
-        "Wait 5 minutes: the etcd operator adds it. If not, read the operator's log",
+        "Wait 5 minutes for the etcd operator to add it, then read the operator's log",
         "oc logs -n openshift-etcd-operator deploy/etcd-operator",
         anywhere=True,
     ),
-    Cause.CATCHING_UP: Treatment(Advice.WAIT, "Wait until it has caught up. Change no other member"),
+    Cause.CATCHING_UP: Treatment(Advice.WAIT, "Wait for it to catch up. Do not change other members"),
     Cause.NO_QUORUM: Treatment(Advice.LEAVE, "Start the other members first"),
     Cause.CUT_OFF: Treatment(Advice.REPAIR, "Open port 2380 between the control plane hosts, both ways"),
-    Cause.NETWORK: Treatment(Advice.REPAIR, "Repair the network path to it: firewall, route, interface"),
+    Cause.NETWORK: Treatment(Advice.REPAIR, "Repair its network path (firewall, route, interface)"),
     Cause.IMPOSTOR: Treatment(
         Advice.REPLACE, "Find out whose machine it is, then replace the member", case=_MACHINE
     ),
@@ -158,22 +163,22 @@ TREATMENTS: dict[Cause, Treatment] = {
     ),
     Cause.MACHINE_GONE: Treatment(Advice.REPLACE, "Replace the member", case=_MACHINE),
     Cause.NODE_DOWN: Treatment(
-        Advice.REPLACE, "Start the machine. If it cannot return, replace the member", case=_MACHINE
+        Advice.REPLACE, "Start the machine. If that fails, replace the member", case=_MACHINE
     ),
-    Cause.MANIFEST_AWAY: Treatment(Advice.REPAIR, "Ask who moved etcd-pod.yaml away, then move it back"),
+    Cause.MANIFEST_AWAY: Treatment(Advice.REPAIR, "Find out who moved etcd-pod.yaml, then move it back"),
     Cause.PROCESS_ENDED: Treatment(
         Advice.RESTART, "Restart the kubelet, which starts etcd", "sudo systemctl restart kubelet"
     ),
     Cause.KUBELET_STOPPED: Treatment(Advice.REPAIR, "Start the kubelet", START_KUBELET),
     Cause.CRASH_LOOP: Treatment(
-        Advice.REPLACE, "Read its log ({logs}). If that shows no repair, replace the member", case=_CRASH
+        Advice.REPLACE, "Read its log ({logs}). If that suggests no fix, replace the member", case=_CRASH
     ),
     Cause.FROZEN: Treatment(
-        Advice.RESTART, "Stop its container, the kubelet restarts it", "sudo crictl stop {container}"
+        Advice.RESTART, "Stop its container so the kubelet restarts it", "sudo crictl stop {container}"
     ),
     Cause.DEFRAGMENTING: Treatment(Advice.WAIT, "Wait until it has finished. Do not restart it"),
     Cause.HUNG: Treatment(
-        Advice.RESTART, "Stop its container, the kubelet restarts it", "sudo crictl stop {container}"
+        Advice.RESTART, "Stop its container so the kubelet restarts it", "sudo crictl stop {container}"
     ),
     Cause.WIPED: Treatment(
         Advice.REPLACE, "Replace the member: it cannot rejoin with its old ID", case=_CRASH
@@ -183,7 +188,7 @@ TREATMENTS: dict[Cause, Treatment] = {
         Advice.REPAIR, "Repair the disk first: a new member would fail on it too", "sudo journalctl -k -p err"
     ),
     Cause.MEMORY: Treatment(
-        Advice.REPAIR, "Free memory there. Do not replace the member", "ps -eo rss,comm --sort=-rss | head"
+        Advice.REPAIR, "Free up memory. Do not replace the member", "ps -eo rss,comm --sort=-rss | head"
     ),
     Cause.DIVERGED: Treatment(
         Advice.REPLACE, "Compare all members ({hashes}), then replace the one that differs", case=_CRASH
@@ -192,26 +197,26 @@ TREATMENTS: dict[Cause, Treatment] = {
     Cause.MISCONFIGURED: Treatment(
         Advice.REPAIR, "Put the member list into ETCD_INITIAL_CLUSTER", case=_CRASH
     ),
-    Cause.ADDRESS_AWAY: Treatment(Advice.REPAIR, "Give the host its address back", "ip address"),
+    Cause.ADDRESS_AWAY: Treatment(Advice.REPAIR, "Restore the host's IP address", "ip address"),
     Cause.PORT_TAKEN: Treatment(
         Advice.REPAIR,
-        "End the process that uses its ports",
+        "Stop the process that is using its ports",
         "sudo ss -tanp '( sport = :2379 or sport = :2380 or sport = :9978 )'",
     ),
     Cause.LOCKED: Treatment(
         Advice.REPAIR,
-        "End the other process that has its database open",
+        "Stop the other process that has its database open",
         "sudo lslocks -o PID,COMMAND,PATH | grep {disk}",
     ),
-    Cause.FILES: Treatment(Advice.REPAIR, "Put certificate and key back where the manifest names them"),
+    Cause.FILES: Treatment(Advice.REPAIR, "Restore the certificate and key to the manifest's paths"),
     Cause.FORBIDDEN: Treatment(
-        Advice.REPAIR, "Check owner, mode and mount of its data folder", "sudo ls -ldZ {disk}"
+        Advice.REPAIR, "Check its data directory's owner, mode and mount", "sudo ls -ldZ {disk}"
     ),
     Cause.EXPIRED: Treatment(Advice.REPAIR, "Renew it. Do not replace the member"),
-    Cause.NOT_YET_VALID: Treatment(Advice.REPAIR, "Compare the clocks of the hosts", "chronyc tracking"),
+    Cause.NOT_YET_VALID: Treatment(Advice.REPAIR, "Compare the hosts' clocks", "chronyc tracking"),
     Cause.UNTRUSTED: Treatment(Advice.REPAIR, _NEW_ONE),
     Cause.MISNAMED: Treatment(Advice.REPAIR, _NEW_ONE),
-    Cause.TLS: Treatment(Advice.REPAIR, "Compare authority, dates and names of the certificates below"),
+    Cause.TLS: Treatment(Advice.REPAIR, "Compare the issuers, dates and names of the certificates below"),
     Cause.EXPIRES: Treatment(Advice.REPAIR, _NEW_ONE, _NEW_SECRET, anywhere=True),
     Cause.CLOCK: Treatment(Advice.REPAIR, "Set its clock", "sudo chronyc makestep"),
     Cause.CLOCK_ALONE: Treatment(
@@ -219,30 +224,30 @@ TREATMENTS: dict[Cause, Treatment] = {
     ),
     Cause.DISK_FULL: Treatment(
         Advice.REPAIR,
-        "Free space there now. Do not delete etcd's own files",
+        "Free up disk space now. Do not delete etcd's own files",
         "sudo du -xhd2 {disk} | sort -h | tail",
     ),
     Cause.DISK_FILLS: Treatment(
         Advice.REPAIR,
-        "Free space there. Do not delete etcd's own files",
+        "Free up disk space. Do not delete etcd's own files",
         "sudo du -xhd2 {disk} | sort -h | tail",
     ),
-    Cause.SLOW_DISK: Treatment(Advice.REPAIR, "Check its storage. Take no backup from this member"),
+    Cause.SLOW_DISK: Treatment(Advice.REPAIR, "Check its storage. Do not back up from this member"),
     Cause.SHORT_OF_CPU: Treatment(Advice.REPAIR, "Give its host more CPU. Do not remove the member"),
     Cause.SHORT_OF_MEMORY: Treatment(Advice.REPAIR, "Give its host more memory. Do not remove the member"),
     Cause.SLOW_NETWORK: Treatment(Advice.REPAIR, "Check the network between the hosts"),
     Cause.LARGE_READS: Treatment(Advice.REPAIR, _AUDIT),
     Cause.WRITE_LOAD: Treatment(Advice.REPAIR, _AUDIT),
-    Cause.COMPACTING: Treatment(Advice.WAIT, "Wait: it ends by itself. {space} shows what is rewritten most"),
+    Cause.COMPACTING: Treatment(Advice.WAIT, "Wait for it to finish. To see what changes most: {space}"),
     Cause.WAITS: Treatment(Advice.LEAVE, "Diagnose the slow member first"),
-    Cause.SLOW: Treatment(Advice.REPAIR, "Check whether its machine is paused or moved. Do not remove it"),
+    Cause.SLOW: Treatment(Advice.REPAIR, "Check if its machine is paused or migrating. Do not remove it"),
     Cause.BUSY: Treatment(Advice.WAIT, "Wait, then diagnose again{again}. Do not restart etcd"),
     Cause.QUOTA: Treatment(Advice.REPAIR, "Compact, defragment, then disarm the alarm"),
 }
 
 
 def word_step(cause: Cause) -> str:
-    """The usual step, with its keys or commands."""
+    """Return the cause's default step, with the keys or commands filled in."""
     return TREATMENTS[cause].step.format(
         logs=ReadKey.LOGS,
         hashes=ReadKey.HASHES,
@@ -270,17 +275,17 @@ REPAIRED_HERE = frozenset(
         Cause.QUOTA,
     }
 )
-"""Causes that etcdtui can plan a repair for."""
+"""The causes for which etcdtui can plan a repair."""
 
 BY_CLIENTS = frozenset({Cause.LARGE_READS, Cause.WRITE_LOAD})
 
 SLOW_CAUSES = frozenset(
     {Cause.SLOW_DISK, Cause.SHORT_OF_CPU, Cause.SHORT_OF_MEMORY, Cause.SLOW_NETWORK, Cause.SLOW}
 )
-"""The member works, but slowly. As the leader it slows every write, so another should lead."""
+"""Causes with which a member works, but slowly. A slow leader delays every write, so another should lead."""
 
 DIES_OF_DATA = frozenset({Cause.DAMAGED, Cause.WIPED, Cause.DIVERGED})
-"""A member that has ended for one of these ends at every start, however readable its database is."""
+"""Causes with which a member exits at every start, even if its database is readable."""
 
 NEED_SSH = frozenset(
     {
@@ -292,11 +297,15 @@ NEED_SSH = frozenset(
         Cause.DISK_FILLS,
     }
 )
-"""A debug pod needs the kubelet. The other plans need facts from the host, and planning makes no pod."""
+"""Causes whose repair needs SSH.
+
+A debug pod needs a working kubelet. The other repairs need facts from the host, and planning does not create
+a pod.
+"""
 
 
 class CulpritKind(StrEnum):
-    """The values are public: they stand in JSON."""
+    """The kind of thing that is to blame for slowness. The values appear in JSON output."""
 
     DEVICE = "device"
     PROCESS = "process"
@@ -313,11 +322,13 @@ class Culprit:
 
 @dataclass(frozen=True, slots=True)
 class Diagnosis:
-    """A diagnosis. ``what``: the fact in one line, ``because``: its evidence. ``step``, ``command`` and
-    ``advice`` replace the cause's defaults if set.
+    """The result of a diagnosis rule.
 
-    ``by_silence``: based on missing responses. A busy host looks the same, so it is not
-    final until all timeouts have passed.
+    ``summary`` states the problem in one line, and ``reasons`` are the evidence for it. If set, ``step``,
+    ``command`` and ``advice`` override the cause's defaults.
+
+    ``based_on_timeout`` means that the diagnosis relies on missing responses. A busy host looks the same, so
+    it is not final until all timeouts have expired.
     """
 
     cause: Cause
@@ -333,5 +344,5 @@ class Diagnosis:
 
 
 def capitalize(what: str, name: str) -> str:
-    """``what`` as the start of a sentence; etcd and the member's ``name`` keep their case."""
+    """Capitalize ``summary`` to start a sentence, unless it starts with "etcd" or the member's name."""
     return what if what.startswith((name, "etcd ")) else f"{what[:1].upper()}{what[1:]}"

@@ -1,4 +1,4 @@
-"""Causes that will make a healthy member fail within days. Pure."""
+"""Rules for causes that will make a healthy member fail within days."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from etcdtui.text import age, size
 
 
 def soon(e: Evidence) -> Diagnosis | None:
-    """Only for a healthy member: otherwise another cause explains more."""
+    """Look for upcoming failures of a healthy member. For an unhealthy one, another cause explains more."""
     if not e.row.well or not e.row.current:
         return None
     return _disk(e) or _certificates(e) or drifting_clock(e)
@@ -24,9 +24,10 @@ def _disk(e: Evidence) -> Diagnosis | None:
         return None
     left = f"{size(room.disk.free)} of {size(room.disk.total)} free on {room.disk.path}"
     if room.full_in is None:
-        return Diagnosis(Cause.DISK_FILLS, f"etcd disk of {e.name} is almost full", (left,), Sure.CERTAIN)
-    seen = f"it fills by {size(int(room.growth.rate * 3600))} an hour, seen for {age(room.growth.seconds)}"
-    what = f"etcd disk of {e.name} will be full in {age(room.full_in)}"
+        return Diagnosis(Cause.DISK_FILLS, f"{e.name}'s etcd disk is almost full", (left,), Sure.CERTAIN)
+    hourly_growth = size(int(room.growth.rate * 3600))
+    seen = f"usage has grown by {hourly_growth} per hour over the last {age(room.growth.seconds)}"
+    what = f"{e.name}'s etcd disk will be full in {age(room.full_in)}"
     return Diagnosis(Cause.DISK_FILLS, what, (left, seen), Sure.LIKELY)
 
 
@@ -37,7 +38,8 @@ def _certificates(e: Evidence) -> Diagnosis | None:
         return None
     told = tuple(f"{secret}: {age(one.not_after - e.view.now)} left" for secret, one in found.items())
     first = next(iter(found.values()))
-    what = f"a certificate of {e.name} expires in {age(first.not_after - e.view.now)}"
+    time_left = age(first.not_after - e.view.now)
+    what = f"a certificate on {e.name} expires in {time_left}"
     return Diagnosis(Cause.EXPIRES, what, told, Sure.CERTAIN)
 
 
@@ -45,13 +47,12 @@ def drifting_clock(e: Evidence) -> Diagnosis | None:
     source = e.time_source
     if source is None or not source.lost:
         return None
-    heard = (
-        f"last measurement from {source.server} {age(source.silent)} ago"
-        if source.server
-        else "chrony has none"
-    )
-    what = f"clock of {e.name}'s host drifts: it follows no time server"
+    if source.server:
+        heard = f"last measurement from {source.server} {age(source.silent)} ago"
+    else:
+        heard = "chrony has no time server"
+    what = f"the clock on {e.name} is drifting: it has no time server"
     if source.without_chrony:
-        because = ("chronyd is disabled, and PTP's phc2sys does not run",)
+        because = ("chronyd is disabled, and PTP's phc2sys is not running",)
         return Diagnosis(Cause.CLOCK_ALONE, what, because, Sure.CERTAIN, "Repair PTP, or enable chronyd", "")
     return Diagnosis(Cause.CLOCK_ALONE, what, (heard,), Sure.CERTAIN)

@@ -1,4 +1,4 @@
-"""Evidence about one member, as properties that the diagnosis rules use. Pure."""
+"""The evidence about one member, as properties for the diagnosis rules to use."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ UNREACHED = NO_WAY | {Fault.REFUSED, Fault.DROPPED}
 
 @dataclass(frozen=True, slots=True)
 class Evidence:
-    """Evidence about one member from a view and a probe."""
+    """The evidence about one member, from a view and a probe."""
 
     view: ClusterView
     health: ClusterHealth
@@ -38,7 +38,7 @@ class Evidence:
 
     @property
     def tries(self) -> tuple[Try, ...]:
-        """Completed connection attempts to its client port."""
+        """The completed connection attempts to the member's client port."""
         return tuple(t for t in self.probe.of(Port.CLIENT) if not _unasked(t))
 
     @property
@@ -47,12 +47,12 @@ class Evidence:
 
     @property
     def answers(self) -> bool:
-        """Whether it responds over HTTP at all, with any content."""
+        """Whether the member responds over HTTP at all, whatever the response says."""
         return self.row.current or any(t.health is not None for t in self.tries)
 
     @property
     def unreached(self) -> bool:
-        """Whether all connection attempts failed."""
+        """Whether there were connection attempts and all of them failed to reach the member."""
         return bool(self.tries) and all(t.problem and t.problem.fault in UNREACHED for t in self.tries)
 
     def all_are(self, *faults: Fault) -> bool:
@@ -62,13 +62,16 @@ class Evidence:
 
     @property
     def on_host(self) -> ContainerSeen | None:
-        """The newest etcd container on its host, whichever member it runs."""
+        """The newest etcd container on the member's host, whichever member it runs."""
         return self.probe.own.container if self.probe.own else None
 
     @property
     def serves_another(self) -> bool:
-        """Whether the etcd on its host is another member with its own URL, which must not be changed."""
-        url, member = self.on_host.peer_url if self.on_host else "", self.row.member
+        """Whether the etcd on the host is a different member with its own peer URL, which must not be
+        changed.
+        """
+        url = self.on_host.peer_url if self.on_host else ""
+        member = self.row.member
         if not url or not member.peer_urls or self.row.current or url in member.peer_urls:
             return False
         # Members of old clusters may be listed with a host name but start with an address,
@@ -82,7 +85,7 @@ class Evidence:
 
     @property
     def namesake(self) -> MemberHealth | None:
-        """A running member that owns the host of this member's name; None if there is none."""
+        """A different, running member that has this member's name and owns its host, or None."""
         holder = self.view.holder_of_name(self.row.member)
         row = self.health.member(holder.id) if holder is not None else None
         return row if row is not None and row.member.id != self.row.member.id and row.current else None
@@ -97,7 +100,7 @@ class Evidence:
 
     @property
     def fatal(self) -> Signature | None:
-        """The log message that explains its end."""
+        """The log message that explains why etcd exited."""
         return next((s for s in self.signatures if s.weight >= 80), None)
 
     def said(self, *names: str) -> Signature | None:
@@ -109,24 +112,24 @@ class Evidence:
 
     @property
     def stranger(self) -> str:
-        """Host name of a different machine at its address; empty if there is none."""
+        """The host name of a different machine at the member's address, or "" if there is none."""
         own, host = self.probe.own, self.row.host
         known = host.facts.value.hostname if host is not None and host.facts.value is not None else ""
         return stranger(self.health, self.row, own.hostname if own is not None else known)
 
     @property
     def host_fails(self) -> bool:
-        """Whether its host is unreachable, in the probe or in the view: over SSH, or through its kubelet."""
+        """Whether the host is unreachable over SSH or its kubelet, according to the probe or the view."""
         if self.probe.own is not None:
             return False
         link = self.row.host.link if self.row.host else None
         if link is not None and link.problem is None and (link.at or 0.0) >= self.probe.began:
-            return False  # it responded meanwhile, but too slowly for the probe
+            return False  # it has responded since, just too slowly for the probe
         faults = {p.fault for p in (self.probe.own_problem, link.problem if link else None) if p}
         if not self.by_api:
             return bool(faults & UNREACHED)
         if self.all_are(Fault.REFUSED):
-            return False  # the machine runs
+            return False  # the machine is running
         # Any other error may be the API server's own.
         node_down = self.node_gone or (self.node is not None and not self.node.ready)
         return Fault.KUBELET in faults or (bool(faults) and node_down)
@@ -137,15 +140,15 @@ class Evidence:
 
     @property
     def kubelet_trouble(self) -> str:
-        """Predicate of a sentence about its kubelet; empty unless that is known to be down."""
+        """A phrase such as "is inactive" if the kubelet is known to be down, and "" otherwise."""
         own, problem = self.probe.own, self.probe.own_problem
         if own is not None and own.kubelet in ("inactive", "failed"):
             return f"is {own.kubelet}"
-        return "does not answer" if problem is not None and problem.fault is Fault.KUBELET else ""
+        return "is unresponsive" if problem is not None and problem.fault is Fault.KUBELET else ""
 
     @property
     def other_host(self) -> bool:
-        """Whether SSH at its host's address has a different host key than the known one."""
+        """Whether the SSH server at the host's address presents a different host key than the known one."""
         link = self.row.host.link.problem if self.row.host else None
         problem = self.probe.own_problem or link
         return self.probe.own is None and problem is not None and problem.fault is Fault.OTHER_HOST
@@ -164,8 +167,7 @@ class Evidence:
 
     @property
     def node_gone(self) -> bool:
-        """Whether the API has no node for this member, although it has
-        nodes with the names of other members."""
+        """Whether the API has no node for this member, although it has nodes named after other members."""
         facts = self.view.api.current(self.view.now, FRESH_API)
         if facts is None or self.node is not None or not self.row.member.name:
             return False
@@ -176,7 +178,7 @@ class Evidence:
 
     @property
     def clock(self) -> tuple[float | None, float]:
-        """The host's clock minus the local clock, and by how much that may be wrong, in seconds."""
+        """The host's clock minus the local clock, and the margin of error, both in seconds."""
         readings = (self.probe.own, self.row.host.facts.value if self.row.host else None)
         known = (
             (one.clock_offset, one.clock_error) for one in readings if one and one.clock_offset is not None
@@ -189,7 +191,7 @@ class Evidence:
 
     @property
     def time_source(self) -> TimeSource | None:
-        """What sets its host's clock; None where that is not known."""
+        """What sets the host's clock, or None if that is unknown."""
         if self.probe.own is not None:
             return self.probe.own.time_source
         facts = self.row.host.facts.value if self.row.host else None
@@ -197,7 +199,7 @@ class Evidence:
 
     @property
     def down_for(self) -> float:
-        """Seconds in its present state; 0 if unknown."""
+        """How long the member has been in its current state, or 0 if that is unknown."""
         return max(0.0, self.view.now - self.row.since) if self.row.since is not None else 0.0
 
     @property
@@ -206,11 +208,11 @@ class Evidence:
 
 
 def hosts_of(tries: Sequence[Try]) -> str:
-    """For example: masternode1 and masternode2."""
+    """Return the hosts that made the attempts, such as "masternode1 and masternode2"."""
     return listed(list(dict.fromkeys(t.host for t in tries)))
 
 
 def _unasked(tried: Try) -> bool:
-    """Whether the attempt failed on the querying host, which says nothing about the member."""
+    """Return whether the attempt failed on the host that made it, which says nothing about the member."""
     faults = (Fault.NOT_ASKED, Fault.NO_TOOLS, Fault.LOGIN, Fault.RIGHTS)
     return tried.problem is not None and tried.problem.fault in faults

@@ -1,4 +1,4 @@
-"""Layers of a member's diagnosis, from its address to its machine. Pure."""
+"""Checks a member layer by layer, from its address to its machine."""
 
 from __future__ import annotations
 
@@ -20,17 +20,17 @@ LOG_LINES = 5
 
 
 class Outcome(StrEnum):
-    """Result of one layer."""
+    """The result of checking one layer."""
 
     OK = "ok"
     BAD = "bad"
-    UNKNOWN = "unknown"  # checked without a clear result
+    UNKNOWN = "unknown"  # checked, but without a clear result
     NOT_ASKED = "not asked"
 
 
 @dataclass(frozen=True, slots=True)
 class Layer:
-    """A layer with its result in a sentence, and the evidence line by line."""
+    """One layer, with a summary of its result and the evidence line by line."""
 
     name: str
     outcome: Outcome
@@ -39,8 +39,12 @@ class Layer:
 
 
 def layers_of(e: Evidence) -> tuple[Layer, ...]:
-    """All layers, outermost first."""
-    return tuple(_layer("API" if e.by_api and build is _ssh else name, build(e)) for name, build in _LAYERS)
+    """Check every layer, outermost first."""
+    layers = []
+    for name, build in _LAYERS:
+        title = "API" if e.by_api and build is _ssh else name
+        layers.append(_layer(title, build(e)))
+    return tuple(layers)
 
 
 _Seen = tuple[Outcome, str, Sequence[str]]
@@ -52,8 +56,8 @@ def _layer(name: str, seen: _Seen) -> Layer:
 
 
 def _of_host(e: Evidence, otherwise: str) -> str:
-    """Explanation for missing facts about the host."""
-    return "this host has another member" if e.namesake is not None else otherwise
+    """Return the reason why there are no facts about the member's host."""
+    return "its host belongs to another member" if e.namesake is not None else otherwise
 
 
 def _not_yet(e: Evidence, why: str = "not checked") -> _Seen:
@@ -64,7 +68,9 @@ def _not_yet(e: Evidence, why: str = "not checked") -> _Seen:
 
 
 def _each(tries: Sequence[Try], say: Callable[[Try], str]) -> list[str]:
-    """Results of all hosts, equal ones combined: "from masternode1, masternode2: connection refused"."""
+    """Describe the attempts, combining hosts with the same result: "from node1 and node2: connection
+    refused".
+    """
     said: dict[str, list[Try]] = {}
     for tried in tries:
         said.setdefault(say(tried), []).append(tried)
@@ -130,7 +136,8 @@ def _dates(tried: Try, now: float) -> str:
     if shown.not_after is not None:
         seconds = shown.not_after - now
         left = f"expired {age(-seconds)} ago" if seconds < 0 else f"{age(seconds)} left"
-    return f"{tried.port}: by {shown.issuer or '?'}; {left}; for {listed(shown.names[:6]) or 'no names'}"
+    valid_names = listed(shown.names[:6]) or "no names"
+    return f"{tried.port}: issued by {shown.issuer or '?'}; {left}; for {valid_names}"
 
 
 def _http(e: Evidence) -> _Seen:
@@ -138,12 +145,12 @@ def _http(e: Evidence) -> _Seen:
         return _not_yet(e)
     pages = [t for t in e.tries if t.health is not None]
     if not pages:
-        # HTTP has a separate port, as in OpenShift 4.23 and newer
+        # HTTP is served on a separate port, as in OpenShift 4.23 and newer.
         if e.row.current and e.all_are(Fault.DROPPED):
             return Outcome.UNKNOWN, "no /health on this port", _each(e.tries, _trouble)
         return (
             Outcome.BAD if e.unreached else Outcome.UNKNOWN,
-            "no answer to /health",
+            "no response to /health",
             _each(e.tries, _trouble),
         )
     evidence = _each(pages, _pages)
@@ -161,9 +168,8 @@ def _pages(tried: Try) -> str:
     words = f"/health {health.status} {health.body}"
     if ready is None:
         return words
-    return f"{words}; /readyz " + (
-        "not in this version" if ready.status == 404 else f"{ready.status} {ready.body}"
-    )
+    readiness = "not in this version" if ready.status == 404 else f"{ready.status} {ready.body}"
+    return f"{words}; /readyz {readiness}"
 
 
 def _raft(e: Evidence) -> _Seen:
@@ -176,9 +182,12 @@ def _raft(e: Evidence) -> _Seen:
         removed = e.said("removed")
         evidence = [f"its log: {removed.line}"] if removed else []
         return Outcome.UNKNOWN, "no status", evidence
-    leads = (
-        "leader" if status.is_leader else f"leader {status.leader_id:x}" if status.leader_id else "no leader"
-    )
+    if status.is_leader:
+        leadership = "leader"
+    elif status.leader_id:
+        leadership = f"leader {status.leader_id:x}"
+    else:
+        leadership = "no leader"
     terms = {r.status.raft_term for r in e.health.members if r.current and r.status is not None}
     evidence = [
         f"term {status.raft_term}, index {grouped(status.raft_index)}, applied {grouped(status.raft_applied)}"
@@ -187,7 +196,7 @@ def _raft(e: Evidence) -> _Seen:
         evidence.append(f"terms differ: {listed([str(t) for t in sorted(terms)])}")
     behind = "" if row.lag is None else f", {counted(row.lag, 'entry', 'entries')} behind"
     kind = "a learner, " if row.member.learner else ""
-    words = f"{kind}{leads}, term {status.raft_term}{behind}"
+    words = f"{kind}{leadership}, term {status.raft_term}{behind}"
     bad = not status.leader_id or row.state is MemberState.ISOLATED or (row.lag or 0) > LAGGING
     return Outcome.BAD if bad else Outcome.OK, words, evidence
 
@@ -210,17 +219,18 @@ def _disk(e: Evidence) -> _Seen:
     evidence = []
     if bad and metrics is not None:
         evidence.append(
-            f"etcd advises fsync below {FSYNC_ADVICE * 1000:.0f} ms, commit {COMMIT_ADVICE * 1000:.0f} ms"
+            f"etcd recommends fsync below {FSYNC_ADVICE * 1000:.0f} ms, "
+            f"commit below {COMMIT_ADVICE * 1000:.0f} ms"
         )
     if disk is not None and disk.inodes_free is not None:
         evidence.append(f"{grouped(disk.inodes_free)} inodes free")
     if own is not None and own.data is not None:
         data = own.data
-        evidence.append(
-            f"{data.path}: database {size(data.database)}, {counted(data.wal_files or 0, 'WAL file')}"
-            if data.present
-            else f"{data.path} holds no data"
-        )
+        if data.present:
+            wal_files = counted(data.wal_files or 0, "WAL file")
+            evidence.append(f"{data.path}: database {size(data.database)}, {wal_files}")
+        else:
+            evidence.append(f"{data.path} holds no data")
         bad = bad or (not data.present and e.row.member.started)
     signature = e.said("slow-flush", "slow-disk", "full")
     if signature is not None:
@@ -235,11 +245,12 @@ def _container(e: Evidence) -> _Seen:
     if own is None:
         return _not_yet(e, _of_host(e, "no data"))
     if e.serves_another and e.on_host is not None:
-        return Outcome.BAD, f"none; etcd on {own.name} is another member, {e.on_host.peer_url}", ()
+        peer_url = e.on_host.peer_url
+        return Outcome.BAD, f"none; etcd on {own.name} is another member, {peer_url}", ()
     evidence = [f"manifest {own.manifest_path}: {'exists' if own.manifest else 'missing'}"]
     if own.kubelet:
         evidence.append(f"kubelet {own.kubelet}")
-    # A fatal message is outdated when the member responds again.
+    # A fatal message is outdated once the member responds again.
     signatures = [s for s in own.signatures if s.weight >= 15 and not (e.row.current and s.weight >= 80)]
     evidence += [f"log, {s.name}: {s.line}" for s in signatures[:3]]
     container = own.container
@@ -256,14 +267,16 @@ def _container(e: Evidence) -> _Seen:
     pod = e.row.pod
     waits = f", {pod.waiting}" if pod is not None and pod.waiting else ""
     if not container.running:
-        return Outcome.BAD, f"{container.state}, exit code {container.exit_code}, {restarts}{waits}", evidence
+        words = f"{container.state}, exit code {container.exit_code}, {restarts}{waits}"
+        return Outcome.BAD, words, evidence
     since = f" for {age(e.probe.began - container.started)}" if container.started is not None else ""
-    state = {"T": ", suspended", "t": ", traced", "D": ", waits for the disk"}
+    state = {"T": ", suspended", "t": ", traced", "D": ", waiting for the disk"}
     stuck = state.get(container.process, "")
     starts = f", {container.startup}" if container.startup else ""
     # A crash-looping container runs for a moment between two exits.
     bad = not e.row.current and (bool(stuck) or e.fatal is not None)
-    return Outcome.BAD if bad else Outcome.OK, f"running{since}{starts}, {restarts}{stuck}{waits}", evidence
+    words = f"running{since}{starts}, {restarts}{stuck}{waits}"
+    return Outcome.BAD if bad else Outcome.OK, words, evidence
 
 
 def _node(e: Evidence) -> _Seen:
@@ -277,7 +290,8 @@ def _node(e: Evidence) -> _Seen:
     if machine is not None and machine.name:
         off = machine.away or machine.stopped
         words = (machine.phase, machine.state, machine.message)
-        evidence = [f"Machine {machine.name}: {', '.join(w for w in words if w) or 'no status'}"]
+        status_text = ", ".join(w for w in words if w) or "no status"
+        evidence = [f"Machine {machine.name}: {status_text}"]
     behind = f"; its machine is {machine.state or machine.phase}" if machine and off else ""
     if e.node_gone:
         return Outcome.BAD, f"deleted{behind}", evidence
@@ -285,14 +299,15 @@ def _node(e: Evidence) -> _Seen:
     if node is None:
         return Outcome.UNKNOWN, _of_host(e, f"unknown to the API{behind}"), evidence
     if not node.ready:
-        return Outcome.BAD, f"not Ready{f': {node.reason}' if node.reason else ''}{behind}", evidence
+        reason = f": {node.reason}" if node.reason else ""
+        return Outcome.BAD, f"not Ready{reason}{behind}", evidence
     return Outcome.BAD if off else Outcome.OK, f"Ready{behind}", evidence
 
 
 def _ssh(e: Evidence) -> _Seen:
     host = e.row.host
     if host is None:
-        return Outcome.UNKNOWN, _of_host(e, "no host of this name is known"), ()
+        return Outcome.UNKNOWN, _of_host(e, "no host with this name is known"), ()
     problem = e.probe.own_problem or host.link.problem
     if problem is not None and not e.own_asked:
         return Outcome.BAD, f"{host.address}: {problem.message}", ()

@@ -1,4 +1,4 @@
-"""Which member should lead when the leader goes away, or is slow. Pure."""
+"""Chooses the member that should take over when the leader goes away or is slow."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from etcdtui.model.diagnosis.causes import Cause
 
 
 def heir(view: ClusterView, member_id: int) -> MemberHealth | None:
-    """The follower to which the leadership is best moved: not slow, quick, close behind."""
+    """Return the best follower to take over: one that is not slow, reads fastest and lags least."""
 
     def rank(row: MemberHealth) -> tuple[bool, float, int, str]:
         median = row.endpoint.linearizable.percentile(0.5) if row.endpoint else None
@@ -28,11 +28,14 @@ def heir(view: ClusterView, member_id: int) -> MemberHealth | None:
 
 
 def find_quick_heir(view: ClusterView, row: MemberHealth) -> MemberHealth | None:
-    """The member that relieves this slow one; None if it does not lead, or no follower is quicker."""
+    """Return the follower that should take over from this slow member.
+
+    Return None if the member is not the leader, or if no follower is faster.
+    """
     best = heir(view, row.member.id) if row.role == "leader" else None
     if best is None or _is_slow(view, best):
         return None
-    # With disks that are alike, the advice would return at once for the new leader.
+    # If the disks are similar, the same advice would immediately apply to the new leader.
     own = find_bottlenecks(view).get(row.member.id)
     alike = 2 * _time_flush(view, best) > _time_flush(view, row)
     return None if own is not None and own.cause is Cause.SLOW_DISK and alike else best

@@ -1,7 +1,7 @@
-"""Recognises a different machine at a member's address. Pure.
+"""Recognises a different machine at a member's address.
 
-A correct machine may have another host name than its member. So a different name counts only if the machines
-of all other members have their members' names.
+The right machine may have a host name that differs from its member's name. A different name therefore counts
+only if the machines of all other members are named after their members.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 
 
 def stranger(health: ClusterHealth, row: MemberHealth, hostname: str) -> str:
-    """Host name of the machine at the address of ``row`` if it is a different machine; else empty."""
+    """Return ``hostname`` if it belongs to a different machine than the member's, and "" otherwise."""
     name = _short(row.member.name)
     if not name or not hostname or _short(hostname) == name:
         return ""

@@ -1,4 +1,4 @@
-"""Diagnosis report for one member: cause, advice, certainty, and all layers. Pure."""
+"""The diagnosis report for one member: its cause, the advice, the confidence, and every layer."""
 
 from __future__ import annotations
 
@@ -53,10 +53,11 @@ _MAY_BE_SLOW = SLOW_CAUSES | {Cause.NOTHING, Cause.HUNG, Cause.NO_QUORUM, Cause.
 
 @dataclass(frozen=True, slots=True)
 class Examination:
-    """Result of a diagnosis. ``what``: the cause in one line, ``step``: the next safe step.
+    """The result of diagnosing a member.
 
-    ``command`` performs that step, ready to copy, on ``host``, or anywhere with oc or etcdctl if ``host`` is
-    empty. The result is preliminary until it is ``complete``.
+    ``summary`` is the cause in one line, and ``step`` is the next safe step. ``command`` performs that step
+    and is ready to copy. It must be run on ``host`` or, if that is empty, anywhere that has oc or etcdctl.
+    The report is preliminary until ``is_complete`` is set.
     """
 
     name: str
@@ -71,31 +72,32 @@ class Examination:
     case: Case = Case.NONE
     because: tuple[str, ...] = ()
     complete: bool = True
-    needs_ssh: bool = False  # its repair cannot be done through the API, the only way to its host
+    # The repair needs SSH, but the host is reachable only through the API.
+    needs_ssh: bool = False
     member_id: int = 0
-    heir_id: int | None = None  # the member that takes over from a slow leader
+    heir_id: int | None = None  # the member that should take over from a slow leader
     culprits: tuple[Culprit, ...] = ()
     rivals: tuple[Cause, ...] = ()
 
     @property
     def repairable(self) -> bool:
-        """Whether etcdtui can plan its repair."""
+        """Whether etcdtui can plan a repair."""
         return self.heir_id is not None or (self.cause in REPAIRED_HERE and not self.needs_ssh)
 
     @property
     def sentence(self) -> str:
-        """Cause, step and command in one line."""
+        """The cause, the step and the command in one line."""
         command = f": {self.command}" if self.command else "."
         return f"{self.what}. {self.step}{command}"
 
     @property
     def ails(self) -> bool:
-        """Whether there is a problem or an unknown state."""
+        """Whether the member has a problem or its state is unknown."""
         return self.cause is not Cause.NOTHING
 
     @property
     def trouble(self) -> str:
-        """The problem as a sentence without a full stop; leading names keep their case."""
+        """The summary as a sentence without a full stop. A name at the start keeps its case."""
         return capitalize(self.what, self.name)
 
 
@@ -116,25 +118,30 @@ def examine(view: ClusterView, member_id: int, probe: Probe) -> Examination:
     seen = _examination(evidence, found)
     if seen.cause in SLOW_CAUSES and (heir := find_quick_heir(view, row)):
         how = f" ({WriteKey.LEADERSHIP.by_hand} {heir.member.hex_id})" if view.read_only else ""
-        step = f"Hand leadership over{how}. Then {seen.step[:1].lower()}{seen.step[1:]}"
+        step = f"Transfer leadership{how}. Then {seen.step[:1].lower()}{seen.step[1:]}"
         return replace(seen, step=step, heir_id=heir.member.id)
     return seen
 
 
 def get_diagnosis(view: ClusterView, member_id: int) -> Examination | None:
-    """The diagnosis by the probe in the view; None if the member was not probed, or is healthy by now."""
+    """Return the diagnosis from the probe in the view, or None if the member was not probed or is healthy
+    again.
+    """
     probe = view.probes.get(member_id)
     seen = _examine_once(IdentityKey(view), member_id) if probe is not None and probe.complete else None
     return seen if seen is not None and seen.ails else None
 
 
-@lru_cache(maxsize=16)  # every piece of advice asks again, at each redraw
+@lru_cache(maxsize=16)  # all advice needs the diagnosis, at every redraw
 def _examine_once(view: IdentityKey[ClusterView], member_id: int) -> Examination:
     return examine(view.value, member_id, view.value.probes[member_id])
 
 
 def clock_trouble(view: ClusterView, member_id: int, probe: Probe) -> str:
-    """What is wrong with the clock of a member's host, whatever else is; empty if nothing is."""
+    """Describe any problem with the clock of a member's host, regardless of other problems.
+
+    Return "" if the clock is fine.
+    """
     health = judge(view)
     row = health.member(member_id)
     if row is None:
@@ -145,7 +152,10 @@ def clock_trouble(view: ClusterView, member_id: int, probe: Probe) -> str:
 
 
 def settled(view: ClusterView, member_id: int, probe: Probe, *, profiling: bool = False) -> bool:
-    """Whether the diagnosis is final, whatever the outstanding results are, a profile among them or not."""
+    """Return whether the diagnosis is final, whatever the outstanding results turn out to be.
+
+    ``profiling`` says that a profile is one of those outstanding results.
+    """
     health = judge(view)
     row = health.member(member_id)
     if row is None:
@@ -155,7 +165,7 @@ def settled(view: ClusterView, member_id: int, probe: Probe, *, profiling: bool 
         return False
     unheard = probe.own is None and probe.own_problem is None
     if found.cause is Cause.NOTHING and unheard and row.host is not None and row.host.link.problem is None:
-        return False  # only its host can tell of a stopped kubelet or a wrong clock
+        return False  # only the host can reveal a stopped kubelet or a wrong clock
     return found.sure is Sure.CERTAIN and not found.by_silence
 
 
@@ -174,10 +184,10 @@ def _examination(e: Evidence, found: Diagnosis) -> Examination:
     step = found.step or word_step(found.cause)
     if advice is Advice.REPLACE and e.health.level is Level.NO_QUORUM:
         restore = WriteKey.RESTORE.shown(e.view.read_only)
-        step = f"Without a quorum it cannot be replaced. Start another member, or restore: {restore}"
+        step = f"It cannot be replaced without quorum. Start another member, or restore: {restore}"
         if found.cause is Cause.CRASH_LOOP:
             logs = name_key("l in its diagnosis", ":logs")
-            step = f"Read its log ({logs}). If that shows no repair, restore: {restore}"
+            step = f"Read its log ({logs}). If that suggests no fix, restore: {restore}"
     return Examination(
         e.name,
         layers_of(e),
@@ -199,7 +209,7 @@ def _examination(e: Evidence, found: Diagnosis) -> Examination:
 
 
 def _command(e: Evidence, template: str) -> str:
-    """Insert the member's values into the command; empty if one is unknown."""
+    """Insert the member's values into a command template. Return "" if a required value is unknown."""
     facts = e.row.host.facts.value if e.row.host else None
     own = e.probe.own
     soon = expiring(facts, e.row.member.name, e.view.now) if facts else {}

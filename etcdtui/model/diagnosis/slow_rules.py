@@ -1,4 +1,4 @@
-"""Rules for a member that runs, but is slow: by a profile, else by what watching it has shown. Pure."""
+"""Rules for a member that is running but slow. They use the profile, or else the monitored metrics."""
 
 from __future__ import annotations
 
@@ -16,12 +16,15 @@ from etcdtui.model.diagnosis.causes import DIAGNOSE_AGAIN, Cause, Diagnosis, Sur
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.text import milliseconds
 
-STALLS = 3  # flushes of over a second in its log; a process that was paused once logs one
+STALLS = 3  # Logged fsyncs of over a second. A process that was paused once logs only one.
 _STARVED = (Cause.SHORT_OF_CPU, Cause.SHORT_OF_MEMORY)
 
 
 def get_bottleneck(e: Evidence) -> Diagnosis | None:
-    """A member that has failed since the last profile may have another cause by now."""
+    """Return the member's bottleneck according to the profile.
+
+    An old profile is ignored for a member that has failed since, because the cause may have changed.
+    """
     profile = e.view.profile
     if profile is None or (not e.row.well and profile.at < e.probe.began - PROFILE_SHARED):
         return None
@@ -29,7 +32,7 @@ def get_bottleneck(e: Evidence) -> Diagnosis | None:
 
 
 def diagnose_stalls(e: Evidence) -> Diagnosis | None:
-    """Flushes or pauses that outlast the timeouts make a member look cut off, hung or suspended."""
+    """Detect fsyncs or pauses so long that they make a member look cut off, hung or suspended."""
     if e.row.state is MemberState.UNKNOWN:
         return get_bottleneck(e)
     if e.row.state not in (*DENYING, MemberState.SILENT):
@@ -44,7 +47,8 @@ def diagnose_stalls(e: Evidence) -> Diagnosis | None:
 
 def diagnose_slowness(e: Evidence) -> Diagnosis | None:
     metrics, bottleneck = get_metrics(e.view, e.row), get_bottleneck(e)
-    flushes, because = metrics is not None and has_slow_flushes(metrics), _list_measures(e)
+    flushes = metrics is not None and has_slow_flushes(metrics)
+    because = _list_measures(e)
     if (
         bottleneck
         and bottleneck.sure is not Sure.UNSURE
@@ -54,12 +58,12 @@ def diagnose_slowness(e: Evidence) -> Diagnosis | None:
     if found := _blame_disk(e):
         return found
     if _is_stopped(e):
-        because = ("its process was seen stopped (state T), although it answers", *because)
-        return Diagnosis(Cause.SLOW, f"etcd on {e.name} pauses again and again", because)
+        because = ("its process was seen stopped (state T), although it responds", *because)
+        return Diagnosis(Cause.SLOW, f"etcd on {e.name} keeps pausing", because)
     if not e.answering_late and not flushes:
         return None
     if is_starved(e.row):
-        what = f"etcd on {e.name} is slow even without its disk: CPU or memory"
+        what = f"etcd on {e.name} is slow even without disk I/O: CPU or memory"
         return Diagnosis(Cause.SLOW, what, because, rivals=_STARVED)
     rivals = (Cause.SLOW_DISK, Cause.SHORT_OF_CPU, Cause.LARGE_READS)
     what = f"{e.name} is slow: its disk, too little CPU, or large requests"
@@ -69,13 +73,13 @@ def diagnose_slowness(e: Evidence) -> Diagnosis | None:
 def _blame_disk(e: Evidence) -> Diagnosis | None:
     metrics, words = get_metrics(e.view, e.row), e.said("slow-flush")
     measured = metrics is not None and has_slow_disk(e.row, metrics)
-    # The log looks back half a minute: it does not overrule flushes that are quick by now.
+    # The log covers the last 30 seconds, so it must not overrule fsyncs that are fast again.
     quick = metrics is not None and metrics.fsync.count > STALLS and not has_slow_flushes(metrics)
     logged = words is not None and words.count >= STALLS and e.running
     logged = logged and not quick and not is_starved(e.row) and not _is_stopped(e)
     if not measured and not logged:
         return None
-    because, fact = _list_measures(e), "flushes take over a second"
+    because, fact = _list_measures(e), "fsyncs take over a second"
     if metrics is not None and measured:
         fact = f"fsync p99 {milliseconds(metrics.fsync_p99)} ms"
     if words is not None and logged:
@@ -88,12 +92,13 @@ def _list_measures(e: Evidence) -> tuple[str, ...]:
     metrics, bare = get_metrics(e.view, e.row), time_without_disk(e.row)
     found = []
     if e.answering_late and e.row.endpoint is not None:
-        found.append(f"a local read takes {milliseconds(e.row.endpoint.serializable.percentile(0.5))} ms")
+        local_read = e.row.endpoint.serializable.percentile(0.5)
+        found.append(f"a local read takes {milliseconds(local_read)} ms")
     if metrics is not None and metrics.fsync.count:
         median, p99 = milliseconds(metrics.fsync.median), milliseconds(metrics.fsync_p99)
-        found.append(f"{metrics.fsync.count} flushes: median {median} ms, p99 {p99} ms")
+        found.append(f"{metrics.fsync.count} fsyncs: median {median} ms, p99 {p99} ms")
     if bare is not None:
-        found.append(f"an answer that needs no disk takes {milliseconds(bare)} ms")
+        found.append(f"a request that needs no disk takes {milliseconds(bare)} ms")
     return tuple(found)
 
 

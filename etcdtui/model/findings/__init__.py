@@ -1,1 +1,1 @@
-"""Rules that derive findings from a view, one file for each subject."""
+"""The rules that derive findings from a view, with one module per subject."""

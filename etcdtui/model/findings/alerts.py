@@ -1,4 +1,4 @@
-"""OpenShift's alerts about etcd. The names are public: they stand in JSON."""
+"""The names of OpenShift's etcd alerts. They appear in JSON output."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from enum import StrEnum
 
 
 class Alert(StrEnum):
-    """The alert that is about the same as a finding. It may fire later, or at a higher limit."""
+    """An alert that corresponds to a finding. The alert may fire later, or at a higher threshold."""
 
     MEMBERS_DOWN = "etcdMembersDown"
     INSUFFICIENT_MEMBERS = "etcdInsufficientMembers"

@@ -1,4 +1,4 @@
-"""All findings about a cluster, the most serious first."""
+"""Runs every rule on a cluster view and returns the findings, most serious first."""
 
 from __future__ import annotations
 
@@ -43,13 +43,13 @@ RULES: tuple[Rule, ...] = (
     *host_backups.RULES,
     *backup_copies.RULES,
 )
-_ORDER = {severity: place for place, severity in enumerate(Severity)}
+_ORDER = {severity: rank for rank, severity in enumerate(Severity)}
 
 log = logging.getLogger(__name__)
 
 
 def find(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
-    """All findings in a stable order, the most serious first."""
+    """Return all findings in a stable order, most serious first."""
     other = keeper(view)
     # A hosted control plane has none of the parts that the other rules check.
     rules = quorum.RULES if other is not None and other.hosted and not health.members else RULES
@@ -59,7 +59,9 @@ def find(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
 
 
 def _apply(rule: Rule, view: ClusterView, health: ClusterHealth) -> list[Finding]:
-    """A defect in one rule neither hides the other findings nor ends the program."""
+    """Run one rule. A bug in it becomes a finding, so that it neither hides other findings nor crashes the
+    program.
+    """
     try:
         return [offer_handover(view, health, finding) for finding in rule(view, health)]
     except Exception as exc:
@@ -70,15 +72,15 @@ def _apply(rule: Rule, view: ClusterView, health: ClusterHealth) -> list[Finding
                 Code.INTERNAL_ERROR,
                 f"defect-{name}",
                 Severity.WARNING,
-                f"Defect in etcdtui: it could not check “{name}”.",
+                f"Bug in etcdtui: the rule “{name}” failed.",
                 f"{type(exc).__name__}: {clean(str(exc))}",
-                "The other findings are valid. Check this one by hand.",
+                "The other findings are valid. Do this check manually.",
             )
         ]
 
 
 def merge_effects(findings: Iterable[Finding]) -> list[Finding]:
-    """Merge effects into their causes: they become evidence of the cause and raise its severity."""
+    """Merge each effect into its cause, where it becomes evidence and may raise the severity."""
     there = {finding.key: finding for finding in findings}
     effects: dict[str, list[Finding]] = {}
     causes = []
@@ -92,7 +94,7 @@ def merge_effects(findings: Iterable[Finding]) -> list[Finding]:
 
 
 def _cause(finding: Finding, there: Mapping[str, Finding]) -> Finding:
-    """The finding at the start of a chain of causes; ``finding`` itself if nothing explains it."""
+    """Return the first finding in the chain of causes, or ``finding`` itself if nothing explains it."""
     for _ in there:
         key = next((key for key in finding.effect_of if key in there), None)
         if key is None:
@@ -108,5 +110,7 @@ def _with(finding: Finding, effects: Iterable[Finding]) -> Finding:
 
 
 def _name_alert(effect: Finding) -> str:
-    """The pager may have named the effect, not its cause."""
+    """Return the effect's summary with its alert name, because the page may have named the effect and not its
+    cause.
+    """
     return f"{effect.sentence.removesuffix('.')} ({effect.alert})." if effect.alert else effect.sentence

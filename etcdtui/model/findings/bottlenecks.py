@@ -1,4 +1,6 @@
-"""Findings for the causes of slowness that a profile has shown. Those for symptoms merge into them."""
+"""Findings for the causes of slowness that a profile has revealed. Findings for symptoms are merged into
+them.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +25,7 @@ _CODES = {
 
 
 def report_bottlenecks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Advice, until a symptom beyond the limits of the alerts raises it to a warning."""
+    """Report each bottleneck as advice. A symptom above the alert thresholds raises it to a warning later."""
     found = find_bottlenecks(view)
     rows = [
         row
@@ -32,22 +34,26 @@ def report_bottlenecks(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
     ]
     for row in rows:
         seen, name = found[row.member.id], row.member.label
-        blamed = {one.name for one in seen.culprits}
-        if seen.cause is Cause.COMPACTING:  # all members do it at once
+        blamed = {culprit.name for culprit in seen.culprits}
+        if seen.cause is Cause.COMPACTING:  # all members compact at the same time
             blamed = {one.member.label for one in rows if found[one.member.id].cause is seen.cause}
-        # A victim yields to its culprit, and of two with the same trouble the second to the first.
+        # A waiting member's finding merges into that of the member to blame. Of two members with the same
+        # problem, the second merges into the first.
         earlier = rows if seen.cause is Cause.WAITS else rows[: rows.index(row)]
         causes = [bottleneck_key(one.member) for one in earlier if one.member.label in blamed]
         step = f"{seen.step or word_step(seen.cause)}."
         if seen.cause in BY_CLIENTS and not seen.step:
             audit = name_command("diagnose --audit", name)
-            step = pick(f"enter: diagnose {name}, then a names the account.", f"Name the account: {audit}")
+            step = pick(
+                f"Press Enter to diagnose {name}, then a to find the account.",
+                f"Identify the account: {audit}",
+            )
         yield Finding(
             _CODES.get(seen.cause, Code.MEMBER_SLOW),
             bottleneck_key(row.member),
             Severity.ADVICE,
             f"{capitalize(seen.what, name)}.",
-            f"Seen: {'; '.join(seen.because)}.",
+            f"Evidence: {'; '.join(seen.because)}.",
             step,
             name,
             member_id=row.member.id,

@@ -1,4 +1,4 @@
-"""Codes of findings. The values are public: they stand in JSON and never change."""
+"""The codes of findings. The values appear in JSON output and must never change."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from enum import StrEnum
 
 
 class Code(StrEnum):
-    """The kind of a finding. ``rank`` sorts findings of equal severity, 0 first."""
+    """The kind of a finding. Findings of equal severity are sorted by ``rank``, lowest first."""
 
     rank: int
 

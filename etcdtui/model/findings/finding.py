@@ -1,4 +1,4 @@
-"""Finding: the fact in one line, the next step in another, and the evidence, which `enter` opens."""
+"""A finding has a one-line summary, a one-line next step, and evidence that Enter opens."""
 
 from __future__ import annotations
 
@@ -17,12 +17,13 @@ from etcdtui.way_on import WayOn
 if TYPE_CHECKING:
     from etcdtui.model.diagnosis.causes import Cause
 
-NO_HOST, NO_NETWORK = "no-host", "no-network"  # keys: no host lets us in; none can be reached at all
-SLOW_DISK = "slow-disk"  # key of the finding about all members with slow flushes
+NO_HOST = "no-host"  # key of the finding that no host lets us in
+NO_NETWORK = "no-network"  # key of the finding that no host can be reached at all
+SLOW_DISK = "slow-disk"  # key of the finding about all members with slow fsyncs
 
 
 class Severity(StrEnum):
-    """From worst to best, in the order of declaration."""
+    """The severity of a finding, declared from worst to best."""
 
     CRITICAL = "critical"
     WARNING = "warning"
@@ -32,12 +33,14 @@ class Severity(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """``sentence``: the fact, ``next_step``: what to do, with its key.
+    """Something noteworthy about the cluster. ``summary`` states it, and ``next_step`` says what to do.
 
-    ``key`` tells findings of one code apart, and is constant while the problem lasts.
-    ``effect_of``: keys of findings that explain this one; if one of them exists, this one becomes its
-    evidence. ``member_id``: the member whose diagnosis `enter` opens. ``host_key``: fingerprint of an SSH
-    host key that the user has to confirm. ``cause``: what the diagnosis of that member found.
+    ``key`` distinguishes findings with the same code, and stays the same while the problem lasts.
+    ``effect_of`` holds the keys of findings that would explain this one; if one of them exists, this finding
+    becomes part of its evidence.
+
+    ``member_id`` is the member whose diagnosis Enter opens, and ``cause`` is what that diagnosis found.
+    ``host_key`` is the fingerprint of an SSH host key that the user has to confirm.
     """
 
     code: Code
@@ -51,7 +54,7 @@ class Finding:
     member_id: int | None = None
     effect_of: tuple[str, ...] = ()
     cause: Cause | None = None
-    way: WayOn | None = None  # what ``next_step`` says, where it is about a member
+    way: WayOn | None = None  # ``next_step`` in structured form, if it concerns a member
     alert: Alert | None = None
 
 
@@ -59,22 +62,22 @@ Rule = Callable[[ClusterView, ClusterHealth], Iterator[Finding]]
 
 
 def member_key(member: Member) -> str:
-    """Key of the finding about a failed member."""
+    """Return the key of the finding about a failed member."""
     return f"member-{member.hex_id}"
 
 
 def slow_key(member: Member) -> str:
-    """Key of the finding about a slow member."""
+    """Return the key of the finding about a slow member."""
     return f"slow-{member.hex_id}"
 
 
 def bottleneck_key(member: Member) -> str:
-    """Key of the finding about the cause of a member's slowness."""
+    """Return the key of the finding about the cause of a member's slowness."""
     return f"bottleneck-{member.hex_id}"
 
 
 def failed_members(health: ClusterHealth) -> tuple[MemberHealth, ...]:
-    """Voters that do not vote now, except those that were not queried yet."""
+    """Return the voting members that are not voting now, except those that have not been queried yet."""
     return tuple(
         row
         for row in health.members
@@ -83,5 +86,5 @@ def failed_members(health: ClusterHealth) -> tuple[MemberHealth, ...]:
 
 
 def only_leaderless(health: ClusterHealth, row: MemberHealth) -> bool:
-    """Whether a member runs, and lacks only the leader that no member has without a quorum."""
+    """Return whether the member is running, and its only problem is that the cluster has lost quorum."""
     return row.runs and health.level is Level.NO_QUORUM

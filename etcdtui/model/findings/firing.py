@@ -1,4 +1,4 @@
-"""Findings for the alerts that OpenShift's Prometheus fires."""
+"""Findings for the alerts that are firing in OpenShift's Prometheus."""
 
 from __future__ import annotations
 
@@ -10,16 +10,17 @@ from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.text import age, clean, listed
 
-# By the names that Prometheus gives; up to OpenShift 4.21 one alert covers reads and writes.
+# Keyed by Prometheus's alert name. Up to OpenShift 4.21, one alert covers both reads and writes.
 _KNOWN: dict[str, tuple[Alert, ...]] = {alert.value: (alert,) for alert in Alert}
 _KNOWN["etcdGRPCRequestsSlow"] = (Alert.READS_SLOW, Alert.WRITES_SLOW)
 _KNOWN["etcdBackendQuotaLowSpace"] = (Alert.QUOTA,)  # up to OpenShift 4.9
 
 
 def explain_alerts(view: ClusterView, own: Sequence[Finding]) -> Iterator[Finding]:
-    """Each is an effect of the findings in ``own`` that are about the same.
+    """Yield a finding for each firing alert, as an effect of the ``rule_findings`` about the same problem.
 
-    Never critical: an alert lasts for minutes after its cure, and etcd itself says how it is now.
+    These findings are never critical: an alert keeps firing for minutes after the problem is fixed, and etcd
+    itself reports the current state.
     """
     for alert in view.recorded.list_firing(view.now):
         name, same = clean(alert.name, 60), _KNOWN.get(alert.name, ())
@@ -28,8 +29,8 @@ def explain_alerts(view: ClusterView, own: Sequence[Finding]) -> Iterator[Findin
             Code.ALERT_FIRING,
             f"alert-{name}",
             Severity.WARNING if alert.severity in ("critical", "warning") else Severity.ADVICE,
-            f"{name} fires{where}; it began {age(view.now - alert.since)} ago.",
+            f"{name} is firing{where} (started {age(view.now - alert.since)} ago).",
             f"Its severity in Prometheus: {clean(alert.severity, 20) or 'none'}.",
-            f"5 shows the last hours. What to do: etcdtui help {name if same else 'alerts'}",
+            f"Press 5 for graphs. What to do: etcdtui help {name if same else 'alerts'}",
             effect_of=tuple(finding.key for finding in own if finding.alert in same),
         )

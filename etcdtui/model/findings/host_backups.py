@@ -15,7 +15,9 @@ from etcdtui.model.write_keys import WriteKey
 
 
 def backups(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Incomplete backups on hosts; if no other locations are configured, also the age of the last backup."""
+    """Report incomplete backups on hosts and, if no other location is configured, the age of the latest
+    backup.
+    """
     for backup in view.backups:
         if not backup.complete and not backup.writing and backup.packed is None:
             yield Finding(
@@ -38,12 +40,13 @@ def _on_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     complete = [backup for backup in view.backups if backup.complete and not backup.dirty]
     if not complete:
         unseen = [host.name for host in view.hosts if host.facts.value is None]
+        unreachable_note = f"Could not reach {text.listed(unseen)}." if unseen else ""
         yield Finding(
             Code.BACKUP_MISSING,
             "backup",
             Severity.WARNING,
             none_found(view),
-            f"{looked_in(view)} {f'Not reached: {text.listed(unseen)}.' if unseen else ''}".strip(),
+            f"{looked_in(view)} {unreachable_note}".strip(),
             take_one(view, health),
         )
         return
@@ -53,40 +56,46 @@ def _on_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Code.BACKUP_AGE_UNKNOWN,
             "backup",
             Severity.WARNING,
-            "The last backup is dated in the future: its age is unknown.",
-            f"{complete[0].stamp} on {complete[0].host}. Compare the clocks of hosts and this machine.",
+            "The last backup is dated in the future; its age is unknown.",
+            f"{complete[0].stamp} on {complete[0].host}. "
+            "Compare this machine's clock with the hosts' clocks.",
             take_one(view, health),
         )
         return
     old, last = min(ages, key=lambda aged: aged[0])
     late = old > view.max_backup_age
+    if late:
+        summary = f"The last backup is {text.age(old)} old."
+    else:
+        summary = f"The last backup ({text.age(old)} old) is on the cluster only."
     yield Finding(
         Code.BACKUP_OLD if late else Code.BACKUP_ON_CLUSTER,
         "backup",
         Severity.WARNING if late else Severity.ADVICE,
-        f"The last backup is {text.age(old)} old."
-        if late
-        else f"The last backup ({text.age(old)} old) is on the cluster only.",
+        summary,
         f"{last.stamp} on {last.host}. A backup on a host is lost with that host.",
         take_one(view, health) if late else WriteKey.BACKUP.to("take one and copy it off", view.read_only),
     )
 
 
 def none_found(view: ClusterView) -> str:
-    """Mentions hosts that could not be searched."""
+    """Return the message that no backup was found, noting any hosts that could not be searched."""
     hidden = any(host.facts.value is not None and not host.facts.value.whole for host in view.hosts)
-    return f"No backup found.{' Hosts are not searched through the API.' if hidden else ''}"
+    if hidden:
+        return "No backup found. Hosts are not searched through the API."
+    return "No backup found."
 
 
 def take_one(view: ClusterView, health: ClusterHealth) -> str:
-    """Next step if a backup is missing."""
-    possible = any(row.votes for row in health.members)  # an alarm stops writes, not snapshots
+    """Return the next step for a missing backup."""
+    # An alarm blocks writes, but not snapshots
+    possible = any(row.votes for row in health.members)
     goal = "back up now" if possible else "back up as soon as a member is healthy"
     return WriteKey.BACKUP.to(goal, view.read_only)
 
 
 def cut(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Hosts with too many backup files to list."""
+    """Report hosts that have too many backup files to list."""
     for host in view.hosts:
         facts = host.facts.value
         if facts is not None and facts.backups_cut:
@@ -95,8 +104,8 @@ def cut(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"backups-cut-{host.name}",
                 Severity.ADVICE,
                 f"{host.name}: too many backups, {text.counted(facts.backups_cut, 'file')} not shown.",
-                f"Folders below {text.clean(facts.backup_directory)} are left out first, then the oldest "
-                "files.",
+                f"Subdirectories of {text.clean(facts.backup_directory)} are left out first, "
+                "then the oldest files.",
                 "Copy old backups off the host and delete them there.",
                 host.name,
             )

@@ -1,4 +1,4 @@
-"""Rules about hosts: connection, disks, clock, certificates."""
+"""Rules about the hosts: their connection, disks, clock and certificates."""
 
 from __future__ import annotations
 
@@ -36,12 +36,12 @@ from etcdtui.model.members import Member
 from etcdtui.model.problems import ACCESS, Fault
 from etcdtui.model.write_keys import advise_repair
 
-EXACTLY = 600.0  # clock differences up to this many seconds are shown in seconds
+EXACTLY = 600.0
 KEY_FAULTS = frozenset({Fault.HOST_KEY, Fault.OTHER_HOST})  # each host key needs its own decision
 
 
 def hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Findings for each host: its connection first, then its facts."""
+    """Check each host, starting with its connection and then the facts read from it."""
     barred = [host for host in view.hosts if _barred(host)]
     if barred:
         yield _without_exec(barred)
@@ -69,9 +69,9 @@ def hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"missing-{host.name}",
                 Severity.ADVICE,
                 f"{host.name}: etcd cannot be queried from this host.",
-                f"{'; '.join(text.clean(words) for words in host.missing)}. On a rebuilt host this is normal "
-                "until etcd runs there.",
-                "Nothing to do while another host works.",
+                f"{'; '.join(text.clean(words) for words in host.missing)}. "
+                "On a rebuilt host, this is normal until etcd is running there.",
+                "No action needed as long as another host works.",
                 host.name,
             )
         if host.facts.value is not None:
@@ -84,20 +84,20 @@ def hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
 
 
 def _barred(host: HostView) -> bool:
-    """Reached through the API alone, which does not permit this login to run commands."""
+    """Return whether the host is accessed only through the API, where this login may not run commands."""
     problem = host.link.problem
     return problem is not None and problem.fault in ACCESS and host.reach is not Reach.SSH
 
 
 def _without_exec(hosts: Sequence[HostView]) -> Finding:
-    """One finding for all hosts: the cause is the login."""
+    """Return a single finding for all these hosts, because the login is the cause."""
     problem = hosts[0].link.problem
     assert problem is not None
     return Finding(
         Code.EXEC_FORBIDDEN,
         "exec",
         Severity.WARNING,
-        "etcd cannot be queried: this login may not run commands in its pods.",
+        "Cannot query etcd: this login may not run commands in its pods.",
         problem.message,
         problem.hint,
         effect_of=("api",),
@@ -105,7 +105,7 @@ def _without_exec(hosts: Sequence[HostView]) -> Finding:
 
 
 def _none_reached(view: ClusterView) -> Finding | None:
-    """One finding for all hosts if all fail alike: the cause is not on the hosts."""
+    """Return a single finding if all hosts fail in the same way, as the cause then lies elsewhere."""
     problems = [host.link.problem for host in view.hosts if host.link.problem is not None]
     faults = {problem.fault for problem in problems}
     if len(problems) < max(2, len(view.hosts)) or len(faults) > 1 or faults & KEY_FAULTS:
@@ -113,40 +113,47 @@ def _none_reached(view: ClusterView) -> Finding | None:
     if any(host.reach is not Reach.SSH for host in view.hosts):
         return None  # the finding about the API covers them
     off = bool(faults & {Fault.SILENT, Fault.UNREACHABLE})
+    if off:
+        step = "Check this machine's network and VPN."
+    else:
+        step = problems[0].hint or pick("Press Enter for details.", "")
     return Finding(
         Code.NO_HOST_REACHABLE,
         NO_NETWORK if off else NO_HOST,
         Severity.WARNING,
         f"No host is reachable over SSH ({problems[0].fault}).",
         " ".join(text.clean(problem.message) for problem in problems),
-        "Check this machine's network and VPN." if off else problems[0].hint or pick("enter: details", ""),
+        step,
     )
 
 
 def _unreachable(view: ClusterView, health: ClusterHealth, host: HostView) -> Finding:
     problem = host.link.problem
     assert problem is not None
-    since = f" For {text.age(view.now - host.link.since)}." if host.link.since is not None else ""
+    since = ""
+    if host.link.since is not None:
+        since = f" Unreachable for {text.age(view.now - host.link.since)}."
     if not_in_cluster(view, health, host):
         return Finding(
             Code.HOST_NOT_IN_CLUSTER,
             f"left-{host.name}",
             Severity.ADVICE,
             f"{host.name} is not in the cluster.",
-            f"No member and no node has this name. {problem.message}{since}",
-            "If the configuration names it: remove it there.",
+            f"No member or node has this name. {problem.message}{since}",
+            "If it is in your configuration, remove it from there.",
             host.name,
         )
     here = [row.member for row in health.members if row.host is not None and row.host.name == host.name]
     causes = tuple(map(member_key, here)) or ("voters",)
-    by_api = () if host.reach is Reach.SSH else ("api",)  # while the API is down, that is the trouble
+    # While the API is down, that is the cause.
+    by_api = () if host.reach is Reach.SSH else ("api",)
     return Finding(
         Code.HOST_UNREACHABLE,
         f"host-{host.name}",
         Severity.CRITICAL if problem.fault in KEY_FAULTS else Severity.WARNING,
         f"{host.name}: not reachable {host.reach.by} ({problem.fault}).",
         problem.message + since,
-        problem.hint or pick("enter: details", ""),
+        problem.hint or pick("Press Enter for details.", ""),
         host.name,
         problem.host_key,
         effect_of=(*by_api, *(causes if problem.fault in HOST_DOWN else ())),
@@ -154,7 +161,7 @@ def _unreachable(view: ClusterView, health: ClusterHealth, host: HostView) -> Fi
 
 
 def _repair(view: ClusterView, members: Sequence[Member], goal: str, otherwise: str) -> str:
-    """The key that repairs it, where a member is on this host."""
+    """Return the repair hint for the member on this host, or ``fallback`` if there is no member on it."""
     return advise_repair(goal, view.read_only, members[0].label) if members else otherwise
 
 
@@ -168,11 +175,11 @@ def _disks(
         room = room_of(view, host) if data else DiskRoom(disk, GrowthRate())
         key = f"disk-{host.name}-{disk.path}"
         member_id = members[0].id if data and members else None
-        frees = "Free space there: a backup and a defragmentation need it."
+        frees = "Free up space there: backups and defragmentation need it."
         step = _repair(view, members, "free space. Do not delete etcd's own files", frees) if data else frees
-        stops = " etcd stops when it cannot write its log." * data
+        stops = " etcd stops when it cannot write its log." if data else ""
         if data and disk.full:
-            inodes = ", no inode left" if disk.inodes_free == 0 else ""
+            inodes = ", no inodes left" if disk.inodes_free == 0 else ""
             yield Finding(
                 Code.DISK_FULL,
                 key,
@@ -202,7 +209,8 @@ def _disks(
                 key,
                 Severity.WARNING,
                 f"{host.name}: the etcd disk will be full in {text.age(room.full_in)}.",
-                f"{path} fills by {rate} an hour, seen for {seen}; {text.size(disk.free)} are free.{stops}",
+                f"{path} has grown by {rate} per hour over the last {seen}; "
+                f"{text.size(disk.free)} is free.{stops}",
                 step,
                 host.name,
                 member_id=member_id,
@@ -213,17 +221,19 @@ def _clock(
     view: ClusterView, host: HostView, facts: HostFacts, members: Sequence[Member]
 ) -> Iterator[Finding]:
     off, source = facts.clock_offset, facts.time_source
-    by_hand = "Check PTP there: chrony does not set this clock." if source and source.without_chrony else ""
+    by_hand = ""
+    if source and source.without_chrony:
+        by_hand = "Check PTP on the host: chrony does not set this clock."
     if off is not None and abs(off) > CLOCK_LIMIT:
         told = f"{abs(off):.0f} s" if abs(off) < EXACTLY else text.age(abs(off))
         told = f"about {told}" if facts.clock_error else told
         if ours_is_off(view, facts):
-            yield Finding(  # the same for all hosts, so only one remains
+            yield Finding(  # identical for all hosts, so only one is kept
                 Code.LOCAL_CLOCK_OFF,
                 "clock-here",
                 Severity.WARNING,
                 f"This machine's clock is {told} {'behind' if off > 0 else 'ahead'}.",
-                "All hosts agree on another time. The age of backups and certificates depends on this clock.",
+                "All hosts agree on a different time. Backup and certificate ages depend on this clock.",
                 "Set this machine's clock.",
             )
             return
@@ -234,29 +244,30 @@ def _clock(
             f"{host.name}: clock is {told} {'ahead' if off > 0 else 'behind'}.",
             "Compared with this machine. Certificates and leases depend on the time.",
             by_hand
-            or _repair(view, members, "set it by its time server", "Check chronyc tracking on the host."),
+            or _repair(view, members, "sync it with its time server", "Check chronyc tracking on the host."),
             host.name,
             member_id=members[0].id if members else None,
         )
     elif source is not None and source.lost:
-        has = (
-            f"has had no time server for {text.age(source.silent)}" if source.server else "has no time server"
-        )
+        if source.server:
+            has = f"has had no time server for {text.age(source.silent)}"
+        else:
+            has = "has no time server"
         yield Finding(
             Code.NO_TIME_SERVER,
             f"clock-{host.name}",
             Severity.WARNING,
             f"{host.name}: clock {has}.",
-            "It drifts by about a second in a day or two. From one second on etcd warns.",
+            "It drifts by about a second every day or two, and etcd warns from one second on.",
             by_hand
-            or _repair(view, members, "start chrony, or see why", "Check chronyc sources -v on the host."),
+            or _repair(view, members, "start or check chrony", "Check chronyc sources -v on the host."),
             host.name,
             member_id=members[0].id if members else None,
         )
 
 
 def ours_is_off(view: ClusterView, facts: HostFacts) -> bool:
-    """All hosts agree with this one, and this machine does not."""
+    """Return whether all hosts agree with this host's clock, so that it is the local clock that is wrong."""
     known = [h.facts.value for h in view.hosts if h.facts.value and h.facts.value.clock_offset is not None]
     return len(known) > 1 and all(
         one.shows_time(facts.clock_offset or 0.0, facts.clock_error) for one in known
@@ -266,9 +277,10 @@ def ours_is_off(view: ClusterView, facts: HostFacts) -> bool:
 def _certificates(
     view: ClusterView, host: HostView, facts: HostFacts, members: Sequence[Member], failed: tuple[str, ...]
 ) -> Iterator[Finding]:
-    """One finding for the expired ones, and one for those that expire soon, because they are issued together.
+    """Report expired certificates in one finding, and those that expire soon in another.
 
-    ``failed``: keys of the findings that an expired certificate explains.
+    They are grouped because they are issued together. ``failed_member_keys`` are the keys of the findings
+    that an expired certificate would explain.
     """
     ends = find_overdue(facts, view.now)
     expired = [one for one in ends if one.not_after < view.now]
@@ -285,8 +297,11 @@ def _expiry(
     members: Sequence[Member],
     failed: tuple[str, ...],
 ) -> Finding:
-    """``ends``: certificates that have all expired, or none of them, the earliest first."""
-    left, expired = ends[0].not_after - view.now, ends[0].not_after < view.now
+    """Return one finding for ``certificates``, which are sorted by expiry and are either all expired or all
+    valid.
+    """
+    left = ends[0].not_after - view.now
+    expired = ends[0].not_after < view.now
     names = [text.clean(one.path.rsplit("/", 1)[-1]) for one in ends]
     when = f"{text.age(-left)} ago" if expired else f"in {text.age(left)}"
     if len(ends) == 1:
@@ -304,7 +319,7 @@ def _expiry(
         f"certificate-{host.name}-{names[0]}",
         Severity.CRITICAL if expired else Severity.WARNING,
         f"{host.name}: {sentence}",
-        f"{each}. The etcd operator renews {them} 7 months before the end: that is stuck.",
+        f"{each}. The etcd operator should renew {them} 7 months before expiry, so renewal is stuck.",
         (diagnose if expired else "") or _repair(view, own, f"renew {them}", check),
         host.name,
         member_id=members[0].id if members and (expired or own) else None,
@@ -313,7 +328,7 @@ def _expiry(
 
 
 def signers(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """One finding for each signer that ends, however many hosts have it."""
+    """Report each expiring signer once, however many hosts have it."""
     seen = (one for host in view.hosts if host.facts.value for one in host.facts.value.certificates)
     due = sorted(
         (one for one in seen if one.bundle and is_due(one, view.now)), key=lambda one: -one.not_after
@@ -321,16 +336,18 @@ def signers(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     for name, end in {one.signer: one.not_after for one in due}.items():
         left = end - view.now
         when = f"expires in {text.age(left)}" if left > 0 else f"expired {text.age(-left)} ago"
-        stops = (
-            "members and API servers reject each other" if name == "etcd-signer" else "etcd has no metrics"
-        )
+        if name == "etcd-signer":
+            stops = "members and API servers reject each other"
+        else:
+            stops = "etcd's metrics are unavailable"
         critical = left < SIGNER_CRITICAL * 86400
         yield Finding(
             Code.SIGNER_EXPIRES,
             f"signer-{name}",
             Severity.CRITICAL if critical else Severity.WARNING,
             f"The CA {name} {when}.",
-            f"From {datetime.fromtimestamp(end, UTC):%Y-%m-%d} on {stops}. No certificate outlasts it.",
+            f"From {datetime.fromtimestamp(end, UTC):%Y-%m-%d} on, {stops}. "
+            "No certificate is valid for longer than its CA.",
             advise_rotation(view.api.value),
             alert=Alert.SIGNER_CRITICAL if critical else Alert.SIGNER_WARNING,
         )

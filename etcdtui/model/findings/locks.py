@@ -1,4 +1,4 @@
-"""Rules about locks: running procedures, and locks left by interrupted ones."""
+"""Rules about the locks of running procedures, and the locks that interrupted procedures left behind."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from etcdtui.model.write_keys import WriteKey
 
 
 def locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """One finding for each lock, however many hosts have it."""
+    """Report each lock once, however many hosts have it."""
     seen: dict[str, tuple[Lock, list[str]]] = {}
     for host in view.hosts:
         held = host.facts.value.lock if host.facts.value else None
@@ -29,7 +29,7 @@ def locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 Severity.ADVICE,
                 f"{name} had a lock when it was last reached, {ago} ago.",
                 held.sentence,
-                f"Wait until {name} answers: the lock may be gone.",
+                f"Wait until {name} responds; the lock may be gone by then.",
                 host.name,
             )
             continue
@@ -44,8 +44,8 @@ def locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             f"lock-{run}",
             Severity.WARNING if left else Severity.ADVICE,
             _headline(lock),
-            f"{lock.sentence} The lock is on {text.listed(names)}. Other procedures that change the cluster "
-            "are refused meanwhile.",
+            f"{lock.sentence} The lock is on {text.listed(names)}. "
+            "While it is held, other procedures that change the cluster are refused.",
             _next_step(lock, view.read_only),
         )
 
@@ -55,25 +55,25 @@ def _headline(lock: Lock) -> str:
         return f"An unreadable lock has been on the cluster for {text.age(lock.age)}."
     who, title = text.clean(lock.who, 60), text.clean(lock.title, 60)
     if lock.stale or lock.over:
-        return f"Interrupted: “{title}” of {who}, {text.age(lock.silent)} ago."
-    return f"Running: “{title}” of {who}, for {text.age(lock.age)}."
+        return f"Interrupted: “{title}” by {who}, {text.age(lock.silent)} ago."
+    return f"Running: “{title}” by {who}, for {text.age(lock.age)}."
 
 
 def _next_step(lock: Lock, read_only: bool) -> str:
     if lock.way_on is WriteKey.UNDO_RESTORE:
-        return f"Undo it ({lock.way_on.shown(read_only)}), or restore again: the lock passes on."
+        return f"Undo it ({lock.way_on.shown(read_only)}), or restore again, which takes over the lock."
     if lock.way_on is not None:
         go_on, abandon = lock.way_on.shown(read_only), WriteKey.ABANDON.shown(read_only)
         if go_on == abandon:
             return f"Continue or abandon it ({go_on})."
         return f"Continue it ({go_on}), or abandon it ({abandon})."
     if lock.over:
-        return "Nothing to do: the lock passes to your next procedure."
+        return "No action needed: your next procedure takes over the lock."
     if lock.stale:
-        return "Ask them. Your next procedure offers to break the lock."
+        return "Contact its owner. Your next procedure will offer to break the lock."
     if lock.silent > QUIET:
-        return f"Ask them. After {text.age(STALE)} of silence the lock can be broken."
-    return "Wait until it has ended."
+        return f"Contact its owner. The lock can be broken after {text.age(STALE)} of inactivity."
+    return "Wait until it has finished."
 
 
 RULES: tuple[Rule, ...] = (locks,)

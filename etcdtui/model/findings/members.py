@@ -1,4 +1,4 @@
-"""Rules about members: failures, alarms, learners, versions, identity."""
+"""Rules about the members: failures, alarms, learners, versions and identity."""
 
 from __future__ import annotations
 
@@ -24,18 +24,21 @@ HOST_DOWN = frozenset({Fault.SILENT, Fault.UNREACHABLE, Fault.REFUSED, Fault.KUB
 
 
 def failed(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Each failed member; `enter` opens its diagnosis."""
+    """Report each failed member. Enter on the finding opens its diagnosis."""
     for row in health.members:
         if row.well or row.state in {MemberState.LEARNER, MemberState.ALARM}:
             continue
         if row.state is MemberState.UNKNOWN and (not row.problem or row.problem.fault is Fault.NOT_ASKED):
-            continue  # findings about hosts explain it
-        seen, way = get_diagnosis(view, row.member.id), advise_member(view, health, row)
-        sentence, lasted = f"{row.member.label}: {_describe_symptom(row)}", row.lasted(view.now)
-        evidence = [row.problem.message if row.problem else "", f"For {lasted}." if lasted else ""]
-        if seen is not None and row.member.started:  # else the symptom says it all
+            continue  # a finding about its host explains this
+        seen = get_diagnosis(view, row.member.id)
+        way = advise_member(view, health, row)
+        sentence = f"{row.member.label}: {_describe_symptom(row)}"
+        lasted = row.lasted(view.now)
+        evidence = [row.problem.message if row.problem else "", f"Ongoing for {lasted}." if lasted else ""]
+        # If it never started, the symptom says it all.
+        if seen is not None and row.member.started:
             sentence = f"{seen.trouble}."
-            evidence += [f"Seen: {why.rstrip('.')}." for why in seen.because[:1]]
+            evidence += [f"Evidence: {why.rstrip('.')}." for why in seen.because[:1]]
         mild = row.state is MemberState.UNSTARTED or (seen is not None and seen.cause is Cause.DEFRAGMENTING)
         yield Finding(
             Code.MEMBER_FAILED,
@@ -55,56 +58,55 @@ def failed(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
 
 def _word_step(health: ClusterHealth, row: MemberHealth, way: WayOn) -> str:
     if way.kind is WayKind.DIAGNOSE and row.member.learner and not row.member.started:
-        diagnose = pick("enter: diagnose it.", advise_diagnosis(row.member.label))
+        diagnose = pick("Press Enter to diagnose it.", advise_diagnosis(row.member.label))
         return f"Start it, or remove it if no node is joining. {diagnose}"
     if health.level is Level.NO_QUORUM and way.member_id != row.member.id:
-        return ""  # the finding about the quorum says it
+        return ""  # the quorum finding already gives the next step
     at_limit = health.level is Level.DEGRADED and not health.quorum.tolerance and health.quorum.voters > 1
     if not at_limit:
         return way.sentence
-    step = f"Reboot no other node. {way.sentence}"
+    step = f"Do not reboot other nodes. {way.sentence}"
     if way.kind is WayKind.DIAGNOSE:
-        return pick(f"{way.sentence} Until then reboot no other node.", step)
+        return pick(f"{way.sentence} Do not reboot other nodes.", step)
     return step
 
 
 def _describe_symptom(row: MemberHealth) -> str:
-    """What is seen of it until its cause is known."""
+    """Describe what is visibly wrong with the member, for use until the cause is known."""
     link = row.host.link.problem if row.host else None
     # Through the API, any other fault may be the API server's own.
-    host_down = link and link.fault in (
-        HOST_DOWN if row.host and row.host.reach is Reach.SSH else {Fault.KUBELET}
-    )
+    uses_ssh = row.host is not None and row.host.reach is Reach.SSH
+    host_down = link and link.fault in (HOST_DOWN if uses_ssh else {Fault.KUBELET})
     fault = row.problem.fault if row.problem else None
     match row.state:
-        # A refused connection proves that the host responds, even if SSH timed out.
+        # A refused connection shows that the host is up, even if SSH timed out.
         case MemberState.DOWN | MemberState.SILENT if host_down and fault is not Fault.REFUSED:
             return "host unreachable, etcd not responding"
         case MemberState.DOWN if fault is Fault.UNREACHABLE:
             return "no network route to it"
         case MemberState.DOWN if fault is Fault.DROPPED:
-            return "etcd closes connections (starting, stopping or failing)"
+            return "etcd is closing connections (starting, stopping or failing)"
         case MemberState.DOWN:
             return "etcd is not running (connection refused)"
         case MemberState.SILENT:
             return "etcd is not responding"
         case MemberState.TLS:
-            return "TLS handshake fails"
+            return "TLS handshake is failing"
         case MemberState.NO_LEADER:
             return "running, but without a leader"
         case MemberState.ISOLATED:
             return "running, but cut off from the quorum"
         case MemberState.FOREIGN:
-            return "another etcd answers at its address"
+            return "another etcd is responding at its address"
         case MemberState.UNSTARTED if row.member.learner:
             return "a learner that never started; it does not vote"
         case MemberState.UNSTARTED:
-            return "added, but never started; it counts for the quorum"
+            return "added, but never started; it counts toward quorum"
     return "state unknown"
 
 
 def alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Active etcd alarms, and other errors reported by members."""
+    """Report active etcd alarms, and any other errors that the members report."""
     kinds = {kind for row in health.members if row.current and row.status for kind in row.status.alarms}
     if "NOSPACE" in kinds:
         full = next(row for row in health.members if row.current and row.status and row.status.alarms)
@@ -115,9 +117,9 @@ def alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Code.ALARM_NOSPACE,
             "alarm-nospace",
             Severity.CRITICAL,
-            "Alarm NOSPACE: the database is full, etcd accepts no writes.",
-            "One member's alarm stops the whole cluster. Check the sizes between the steps, and write a test "
-            "key at the end.",
+            "Alarm NOSPACE: the database is full and etcd is rejecting writes.",
+            "An alarm on one member blocks writes in the whole cluster. Check the database sizes after each "
+            "step, and write a test key at the end.",
             way.sentence,
             cause=Cause.QUOTA,
             way=way,
@@ -125,13 +127,13 @@ def alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     if "CORRUPT" in kinds:
         corrupt = {one for row in health.members if row.status for one in row.status.corrupt_members}
         named = [row.member.label for row in health.members if row.member.id in corrupt]
+        affected = f"The alarm names {text.listed(named)}. " if named else ""
         yield Finding(
             Code.ALARM_CORRUPT,
             "alarm-corrupt",
             Severity.CRITICAL,
             "Alarm CORRUPT: members hold different data.",
-            f"{f'It names {text.listed(named)}. ' if named else ''}Take a snapshot of every member before a "
-            "repair.",
+            f"{affected}Take a snapshot of every member before you repair anything.",
             f"{ReadKey.HASHES} shows which member differs. Then: {name_page('replace')}",
             cause=Cause.DIVERGED,
         )
@@ -152,7 +154,7 @@ def alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
 
 
 def learners(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Members that do not vote yet."""
+    """Report members that do not vote yet."""
     for row in health.members:
         if row.member.learner and row.member.started:
             behind = f"It is {text.grouped(row.lag)} entries behind." if row.lag is not None else ""
@@ -161,8 +163,11 @@ def learners(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"learner-{row.member.hex_id}",
                 Severity.WARNING,
                 f"{row.member.label} is a learner and does not vote yet.",
-                f"{behind} The etcd operator promotes it; without one: etcdctl member promote".strip(),
-                "Wait until it has caught up. Reboot no node.",
+                (
+                    f"{behind} The etcd operator will promote it. "
+                    "Without the operator, run: etcdctl member promote"
+                ).strip(),
+                "Wait until it has caught up. Do not reboot any node.",
                 row.member.label,
                 member_id=row.member.id,
                 effect_of=("voters",),
@@ -170,7 +175,7 @@ def learners(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
 
 
 def versions(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Members with different versions: an update is in progress or stuck."""
+    """Report members that run different versions, which means that an update is in progress or stuck."""
     by_version: dict[str, list[str]] = {}
     for row in health.members:
         if row.status and row.current:
@@ -185,12 +190,12 @@ def versions(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Severity.WARNING,
             "Members run different versions of etcd.",
             members_by_version,
-            "Wait: this is normal during an update. Change nothing else meanwhile.",
+            "Wait: this is normal during an update. Make no other changes meanwhile.",
         )
 
 
 def known_defects(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """The most serious known defect of each running version."""
+    """Report the most serious known defect of each running version."""
     running = {row.status.version for row in health.members if row.status and row.current}
     operated = view.api.value is not None and view.api.value.etcd_operator
     for version in sorted(running):
@@ -199,9 +204,11 @@ def known_defects(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             continue
         worst, more = known[0], len(known) - 1
         defects = [worst.issue] if worst.issue else []
-        defects += [f"{text.counted(more, 'other known defect')} of this version"] if more else []
+        if more:
+            defects.append(f"{text.counted(more, 'other known defect')} in this version")
         evidence = [f"{'; '.join(defects)}."] if defects else []
-        evidence += ["etcd is updated with OpenShift."] if operated else []
+        if operated:
+            evidence.append("etcd is updated as part of OpenShift.")
         yield Finding(
             Code.ETCD_DEFECT,
             f"defect-{version}",
@@ -213,7 +220,7 @@ def known_defects(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
 
 
 def clusters_disagree(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Members of different clusters, or with different leaders."""
+    """Report members that belong to different clusters, or follow different leaders."""
     ids: dict[int, list[str]] = {}
     for row in health.members:
         if row.status and row.current and row.status.cluster_id:
@@ -225,7 +232,7 @@ def clusters_disagree(view: ClusterView, health: ClusterHealth) -> Iterator[Find
             "cluster-ids",
             Severity.CRITICAL,
             "Members belong to different clusters.",
-            f"{members_by_id}. One of them was restored or bootstrapped by itself.",
+            f"{members_by_id}. One of them was restored or bootstrapped on its own.",
             "Stop the separate member before clients write to both.",
         )
     leaders = {row.status.leader_id for row in health.members if row.status and row.current}
@@ -237,7 +244,7 @@ def clusters_disagree(view: ClusterView, health: ClusterHealth) -> Iterator[Find
             Severity.WARNING,
             "Members report different leaders.",
             ", ".join(f"{leader:x}" for leader in sorted(leaders)),
-            "Wait some seconds for the election. If it stays: check the network.",
+            "Wait a few seconds for the election. If this persists, check the network.",
         )
 
 

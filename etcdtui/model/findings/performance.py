@@ -1,4 +1,4 @@
-"""Rules about performance and size: slow members, disks, lag, quota, fragmentation."""
+"""Rules about performance and size: slow members, slow disks, lag, quota and fragmentation."""
 
 from __future__ import annotations
 
@@ -39,33 +39,38 @@ from etcdtui.model.hints import ReadKey, advise_diagnosis, pick
 from etcdtui.model.members import DiskMetrics
 from etcdtui.model.write_keys import WriteKey
 
-QUOTA_WARNING, QUOTA_CRITICAL = 0.75, 0.85  # limits of OpenShift's alert etcdDatabaseQuotaLowSpace
-# limits of the alert etcdDatabaseHighFragmentationRatio
+# The thresholds of OpenShift's etcdDatabaseQuotaLowSpace alert.
+QUOTA_WARNING, QUOTA_CRITICAL = 0.75, 0.85
+# The thresholds of the etcdDatabaseHighFragmentationRatio alert.
 FRAGMENTED_SHARE, FRAGMENTED_BYTES = 0.5, 104_857_600
-SOON = 14  # days until the quota is reached below which growth is a warning
-RUSH, RUSH_SEEN = 4 * 3600.0, 600.0  # seconds: horizon of etcdExcessiveDatabaseGrowth; shortest trend
-ADVICE_WINDOW = 10.0  # seconds; the p99 of a shorter time is its slowest flush
-LAG_ENTRIES = 5000  # a follower that is further behind gets a complete snapshot (catch-up entries)
+SOON = 14  # warn if growth reaches the quota sooner than this
+RUSH = 4 * 3600.0  # the horizon of the etcdExcessiveDatabaseGrowth alert
+RUSH_SEEN = 600.0
+ADVICE_WINDOW = 10.0  # Over a shorter window, the p99 is just the slowest fsync.
+LAG_ENTRIES = 5000  # A follower that is further behind is sent a full snapshot.
 
 
 def slow_reads(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Slow members, and a quorum that confirms reads slowly."""
+    """Report slow members, and members whose quorum reads are slow."""
     for row in health.members:
         if row.endpoint is None:
             continue
         name = row.member.label
-        now, starved = get_metrics(view, row), is_starved(row)
+        now = get_metrics(view, row)
+        starved = is_starved(row)
         flushes = now is not None and has_slow_flushes(now)
         if row.state is MemberState.SLOW or (row.well and starved and flushes):
             median = text.milliseconds(row.endpoint.serializable.percentile(0.5))
-            why = " It is late even without its disk: it likely lacks CPU or memory." if starved else ""
+            why = ""
+            if starved:
+                why = " It is slow even without disk I/O, so it is probably short of CPU or memory."
             yield Finding(
                 Code.MEMBER_SLOW,
                 slow_key(row.member),
                 Severity.WARNING,
                 f"{name} is slow: a local read takes {median} ms.",
-                f"Median; a few ms are normal.{why}",
-                advise_diagnosis(name, "Do not remove it, it votes."),
+                f"That is the median; a few ms is normal.{why}",
+                advise_diagnosis(name, "Do not remove it: it still votes."),
                 name,
                 member_id=row.member.id,
                 effect_of=(bottleneck_key(row.member), *((SLOW_DISK,) if flushes and not starved else ())),
@@ -78,7 +83,7 @@ def slow_reads(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 Code.QUORUM_SLOW,
                 f"quorum-slow-{row.member.hex_id}",
                 Severity.ADVICE,
-                f"{name}: reads through the quorum take {median} ms.",
+                f"{name}: quorum reads take {median} ms.",
                 "Its local reads are fast.",
                 f"Check {leader} and the network between the members.",
                 name,
@@ -91,7 +96,7 @@ def slow_reads(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
 
 @dataclass(frozen=True, slots=True)
 class _Scale:
-    """A disk metric with its two limits in seconds."""
+    """A disk latency metric, with its recommended maximum and its alert threshold in seconds."""
 
     key: str
     name: str
@@ -107,8 +112,8 @@ SCALES = (
 
 
 def slow_disks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Slow disks, by etcd's alert limits and, for the others, by its recommendation."""
-    # A process that waits for a CPU counts that time as its disk's.
+    """Report disks above the alert thresholds, and any others above etcd's recommendation."""
+    # A process that is waiting for a CPU counts that time as disk time.
     measured = [
         (row, now) for row in health.members if (now := get_metrics(view, row)) and not is_starved(row)
     ]
@@ -122,14 +127,17 @@ def slow_disks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         if advised:
             slow = text.listed([f"{row.member.label} {text.milliseconds(p99)}" for row, p99 in advised])
             worst, most = max(advised, key=lambda one: one[1])
-            where = slow if len(advised) == 1 else f"{len(advised)} members, up to {text.milliseconds(most)}"
+            where = slow
+            if len(advised) > 1:
+                where = f"{len(advised)} members, up to {text.milliseconds(most)}"
+            title = f"{scale.name[0].upper()}{scale.name[1:]}"
             yield Finding(
                 Code.DISK_LATENCY,
                 scale.key,
                 Severity.ADVICE,
-                f"{scale.name[0].upper()}{scale.name[1:]} p99 above {scale.advice * 1000:.0f} ms: {where}.",
-                f"{slow} ms. etcd advises less than {scale.advice * 1000:.0f}; the alert is at "
-                f"{scale.alert * 1000:.0f}.",
+                f"{title} p99 above {scale.advice * 1000:.0f} ms: {where}.",
+                f"{slow} ms. etcd recommends less than {scale.advice * 1000:.0f} ms; "
+                f"the alert fires at {scale.alert * 1000:.0f} ms.",
                 advise_diagnosis(worst.member.label),
                 member_id=worst.member.id,
                 effect_of=(bottleneck_key(worst.member),),
@@ -141,24 +149,27 @@ def choose_alert(metrics: DiskMetrics) -> Alert:
 
 
 def _alarm(slow: Sequence[tuple[MemberHealth, DiskMetrics]], *, shared: bool) -> Finding:
-    """One finding for all these members; `enter` diagnoses the slowest. ``shared``: no disk is fast."""
+    """Return a single finding for all these members. Enter on it diagnoses the slowest."""
     row, metrics = max(slow, key=lambda one: max(one[1].fsync.tail, one[1].commit.tail))
     alert = choose_alert(metrics)
     scale = SCALES[alert is Alert.COMMIT]
     name, worst = row.member.label, text.milliseconds(scale.of(metrics))
     disk = has_slow_disk(row, metrics)
-    why = "Its process answers at once" if disk else "The cause is the disk, or too little CPU"
-    window = f"Over the last {text.age(metrics.window or 0)}. {why}."
+    why = "Its process responds quickly" if disk else "The cause is the disk, or too little CPU"
+    window = f"Measured over the last {text.age(metrics.window or 0)}. {why}."
     if len(slow) == 1:
-        sentence = f"{name}: slow {'disk' if disk else 'flushes'}, {scale.name} p99 {worst} ms."
-        evidence = f"{_measured(slow[0][1])}. {window} Take no backup from this member."
-        step = advise_diagnosis(name, "Do not remove it, it votes.")
+        symptom = "slow disk" if disk else "slow fsyncs"
+        sentence = f"{name}: {symptom}, {scale.name} p99 {worst} ms."
+        evidence = f"{_measured(slow[0][1])}. {window} Do not back up from this member."
+        step = advise_diagnosis(name, "Do not remove it: it still votes.")
     else:
         names = text.listed([one.member.label for one, _ in slow])
-        sentence = f"Slow {'disks' if disk else 'flushes'} (up to {worst} ms): {names}."
+        symptom = "Slow disks" if disk else "Slow fsyncs"
+        sentence = f"{symptom} (up to {worst} ms): {names}."
         each = "; ".join(f"{one.member.label}: {_measured(metrics)}" for one, metrics in slow)
-        evidence = f"{each}. {window}{' Check the storage that they share.' if shared else ''}"
-        step = advise_diagnosis(name, f"{pick('It', name)} is the slowest. Remove no member.")
+        storage_hint = " Check the storage that they share." if shared else ""
+        evidence = f"{each}. {window}{storage_hint}"
+        step = advise_diagnosis(name, f"{pick('It', name)} is the slowest. Do not remove members.")
     return Finding(
         Code.DISK_SLOW,
         SLOW_DISK,
@@ -175,7 +186,7 @@ def _alarm(slow: Sequence[tuple[MemberHealth, DiskMetrics]], *, shared: bool) ->
 
 
 def _measured(metrics: DiskMetrics) -> str:
-    """For example: WAL fsync p99 812 ms (advised: 10), backend commit p99 40.0 ms (advised: 25)."""
+    """Return text such as "WAL fsync p99 812 ms (advised: 10), backend commit p99 40.0 ms (advised: 25)"."""
     return ", ".join(
         f"{scale.name} p99 {text.milliseconds(scale.of(metrics))} ms (advised: {scale.advice * 1000:.0f})"
         for scale in SCALES
@@ -183,7 +194,7 @@ def _measured(metrics: DiskMetrics) -> str:
 
 
 def find_lag(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Members far behind the leader."""
+    """Report members that are far behind the leader."""
     for row in health.members:
         name = row.member.label
         if row.lag is not None and row.lag > LAG_ENTRIES:
@@ -192,14 +203,14 @@ def find_lag(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"lag-{row.member.hex_id}",
                 Severity.WARNING,
                 f"{name} is {text.grouped(row.lag)} entries behind the leader.",
-                f"Beyond {text.grouped(LAG_ENTRIES)} the leader sends it the whole database.",
-                "Wait until it has caught up. Reboot or remove no member.",
+                f"Beyond {text.grouped(LAG_ENTRIES)} entries, the leader sends it the whole database.",
+                "Wait until it has caught up. Do not reboot or remove any member.",
                 name,
             )
 
 
 def sizes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Databases near their quota, or with mostly free pages."""
+    """Report databases that are near their quota, or consist mostly of free pages."""
     for row in health.members:
         if row.status is None or not row.current:
             continue
@@ -214,7 +225,7 @@ def sizes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 Severity.CRITICAL if critical else Severity.WARNING,
                 f"{name}: database at {size / quota:.0%} of its quota "
                 f"({text.size(size)} of {text.size(quota)}).",
-                f"{text.size(used)} of it is in use. At the quota etcd accepts no writes (alarm NOSPACE).",
+                f"{text.size(used)} of it is in use. At the quota, etcd rejects writes (alarm NOSPACE).",
                 f"{ReadKey.SPACE} shows what fills it. Free unused pages: "
                 f"{WriteKey.DEFRAGMENTATION.shown(view.read_only)}",
                 name,
@@ -222,15 +233,15 @@ def sizes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 alert=Alert.QUOTA,
             )
         elif used > FRAGMENTED_BYTES and used < size * FRAGMENTED_SHARE:
-            step = "Defragment at a quiet time, it blocks the member"
+            step = "Defragment at a quiet time, as it blocks the member"
             if view.api.value and view.api.value.defragments:
-                step = "Wait: the operator defragments it within minutes. If not"
+                step = "The operator should defragment it within minutes. If not"
             yield Finding(
                 Code.FRAGMENTED,
                 f"fragmented-{row.member.hex_id}",
                 Severity.ADVICE,
-                f"{name}: {text.size(size - used)} of the {text.size(size)} database are free pages.",
-                "Compaction freed them; the file keeps its size.",
+                f"{name}: {text.size(size - used)} of the {text.size(size)} database is free pages.",
+                "Compaction freed them, but the file does not shrink by itself.",
                 f"{step}: {WriteKey.DEFRAGMENTATION.shown(view.read_only)}",
                 name,
                 alert=Alert.FRAGMENTATION,
@@ -238,41 +249,47 @@ def sizes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
 
 
 def grows(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Growth that reaches the quota soon, long before the size itself causes a warning."""
+    """Report growth that will soon reach the quota, long before the size itself triggers a warning."""
     sized = [(row.status.db_size, row) for row in health.members if row.status and row.current]
     if not sized:
         return
-    largest, row = max(sized, key=lambda known: known[0])
+    largest, row = max(sized, key=lambda entry: entry[0])
     if not (quota := row.quota) or largest >= quota:
         return
-    known, rate = growth(view, largest, quota), _measure_rush(view, row, largest)
+    known = growth(view, largest, quota)
+    rate = _measure_rush(view, row, largest)
     if rate * RUSH > quota - largest:
-        pace = f"{text.size(rate * 3600)} an hour: quota reached in {text.age((quota - largest) / rate)}"
-        source = "its sizes in the last hours"
+        time_left = text.age((quota - largest) / rate)
+        pace = f"{text.size(rate * 3600)} an hour and will hit its quota in {time_left}"
+        source = "its size over the last few hours"
     elif known.days_left is not None and known.days_left < SOON and largest / quota <= QUOTA_WARNING:
-        pace = f"{text.size(known.per_day)} a day: quota reached in {known.days_left:.0f} d"
-        source = "the sizes of the last backups"
+        pace = f"{text.size(known.per_day)} a day and will hit its quota in {known.days_left:.0f} d"
+        source = "the sizes of recent backups"
     else:
         return
     yield Finding(
         Code.DATABASE_GROWS,
         "growth",
         Severity.WARNING,
-        f"The database grows {pace}.",
-        f"{text.size(largest)} of {text.size(quota)}; by {source}.",
-        f"{ReadKey.SPACE} shows what fills it. At the quota etcd accepts no writes.",
+        f"The database is growing {pace}.",
+        f"{text.size(largest)} of {text.size(quota)} used. The forecast is based on {source}.",
+        f"{ReadKey.SPACE} shows what fills it. At the quota, etcd rejects writes.",
         effect_of=("alarm-nospace", f"quota-{row.member.hex_id}"),
         alert=Alert.GROWTH,
     )
 
 
 def _measure_rush(view: ClusterView, row: MemberHealth, size: int) -> float:
-    """Bytes a second over the last hours; 0 if one step made nearly all of it: one import is no trend."""
+    """Return the growth over the last few hours, in bytes per second.
+
+    Return 0 if a single step accounts for nearly all of it, because one import is not a trend.
+    """
     saved = row.endpoint.size_history if row.endpoint else ()
     points = [*((at, was) for at, was in saved if 0 < view.now - at <= RUSH), (view.now, size)]
     grown = growing(points)
     largest = max((after - before for (_, before), (_, after) in pairwise(points)), default=0)
-    return grown.rate if grown.seconds >= RUSH_SEEN and largest < 0.9 * grown.rate * grown.seconds else 0.0
+    is_trend = grown.seconds >= RUSH_SEEN and largest < 0.9 * grown.rate * grown.seconds
+    return grown.rate if is_trend else 0.0
 
 
 RULES: tuple[Rule, ...] = (slow_reads, slow_disks, find_lag, sizes, grows)

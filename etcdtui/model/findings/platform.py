@@ -1,4 +1,4 @@
-"""Rules about facts from the Kubernetes API: the API itself, operators, nodes, pods, certificate requests."""
+"""Rules about the Kubernetes API and what it reports: operators, nodes, pods and certificate requests."""
 
 from __future__ import annotations
 
@@ -22,11 +22,13 @@ _SILENT = frozenset({Fault.REFUSED, Fault.SILENT, Fault.UNREACHABLE, Fault.DROPP
 
 
 def api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """An API that does not respond or is not authenticated."""
+    """Report an API that does not respond, rejects the login, or is not authenticated."""
     problem = view.api.problem if view.api_configured else None
     facts = view.api.value
     if problem is not None:
-        since = f" For {text.age(view.now - view.api.since)}." if view.api.since is not None else ""
+        since = ""
+        if view.api.since is not None:
+            since = f" Ongoing for {text.age(view.now - view.api.since)}."
         silent = problem.fault in _SILENT
         yield Finding(
             Code.API_UNAVAILABLE,
@@ -35,21 +37,22 @@ def api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             "The Kubernetes API is not responding." if silent else _refusal(problem),
             problem.message + since,
             (silent and _without_api(view)) or problem.hint or _still_works(view),
-            effect_of=("quorum", NO_NETWORK) if silent else (),  # "quorum" exists only without a quorum
+            # The "quorum" finding exists only while quorum is lost.
+            effect_of=("quorum", NO_NETWORK) if silent else (),
         )
     if facts is not None and not facts.authenticated:
         yield Finding(
             Code.API_UNAUTHENTICATED,
             "api-unauthenticated",
             Severity.WARNING,
-            "The Kubernetes API is not authenticated: its answers could be forged.",
-            "The kubeconfig says insecure-skip-tls-verify, or an address without https.",
-            "Put certificate-authority-data of this cluster into the kubeconfig.",
+            "The Kubernetes API is not authenticated: its responses could be forged.",
+            "The kubeconfig sets insecure-skip-tls-verify, or uses an address without https.",
+            "Add this cluster's certificate-authority-data to the kubeconfig.",
         )
 
 
 def operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Degraded and progressing operators, and the etcd operator's report on the members."""
+    """Report degraded and progressing operators, and check the etcd operator's report on the members."""
     facts = view.api.current(view.now, FRESH_API) if view.api_configured else None
     if facts is None:
         return
@@ -62,7 +65,7 @@ def operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 Severity.WARNING,
                 f"Operator {name} is {'degraded' if operator.degraded else 'not available'}.",
                 text.clean(operator.message),
-                f"{pick('enter: its message. ', '')}More: oc describe clusteroperator {name}",
+                f"{pick('Press Enter for details, or run', 'More')}: oc describe clusteroperator {name}",
                 operator.name,
                 effect_of=_behind_operator(facts, health, operator.name),
             )
@@ -72,9 +75,9 @@ def operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"rolling-{operator.name}",
                 Severity.ADVICE,
                 f"Operator {name} is rolling out.",
-                f"{text.clean(operator.message)} cluster-backup.sh refuses during a rollout: the parts of a "
-                "backup might not match.".strip(),
-                "Wait until it has finished before a backup or a reboot.",
+                f"{text.clean(operator.message)} cluster-backup.sh refuses to run during a rollout, "
+                "because the parts of a backup might not match.".strip(),
+                "Wait until it has finished before you back up or reboot.",
                 operator.name,
             )
     if facts.guard_off:
@@ -83,8 +86,8 @@ def operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             "guard",
             Severity.WARNING,
             "The etcd quorum guard is off. A rollout can break quorum.",
-            "unsupportedConfigOverrides of the etcd operator turn it off. Expected while a member is being "
-            "replaced.",
+            "It is turned off in the etcd operator's unsupportedConfigOverrides. This is expected while a "
+            "member is being replaced.",
             advise_guard_on(health, view.read_only),
         )
     if facts.word and health.source == "etcd":
@@ -94,8 +97,11 @@ def operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
 
 
 def _behind_operator(facts: ApiFacts, health: ClusterHealth, name: str) -> tuple[str, ...]:
-    """Keys of the findings that explain a degraded operator: failed members, for others than etcd those
-    whose node is down, and nodes that are down and have no member."""
+    """Return the keys of the findings that would explain a degraded operator.
+
+    Any failed member explains the etcd operator. For the other control plane operators, the member's node
+    must be down too. A node that is down and has no member explains all of them.
+    """
     down = {node.name for node in facts.nodes if not node.ready}
     failed = tuple(
         member_key(row.member)
@@ -107,28 +113,30 @@ def _behind_operator(facts: ApiFacts, health: ClusterHealth, name: str) -> tuple
 
 
 def _operator_disagrees(view: ClusterView, health: ClusterHealth, word: OperatorWord) -> Iterator[Finding]:
-    """The operator's member count, if it differs from etcd's own."""
+    """Report the operator's member count if it differs from what etcd itself reports."""
     off = difference_to_etcd(word, health)
     if health.level is not Level.UNKNOWN and not off:
         return
-    itself = f"etcd itself: {health.quorum.healthy} of {health.quorum.voters} healthy."
+    itself = f"etcd itself reports {health.quorum.healthy} of {health.quorum.voters} healthy."
     if health.level is Level.UNKNOWN:
-        itself = "It looks through the API alone, and without a quorum its status stays as it was."
+        itself = "The operator depends on the API, so its status stops updating without quorum."
+    if off >= 0:
+        step = "The operator's status may lag behind etcd."
+    else:
+        step = "Trust etcd itself. If this lasts for minutes, read the operator's log."
     yield Finding(
         Code.OPERATOR_DISAGREES,
         "operator-disagrees",
         Severity.ADVICE,
         f"The etcd operator reports {word.available} of {word.members} members available.",
         f"“{text.clean(word.message)}” {itself}",
-        "Trust etcd itself: the operator looks less often."
-        if off >= 0
-        else "Trust etcd itself. If it stays for minutes: read the operator's log.",
+        step,
         effect_of=tuple(member_key(row.member) for row in failed_members(health)) if off > 0 else (),
     )
 
 
 def nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Nodes that are not Ready, going down, or without a member; waiting pods."""
+    """Report nodes that are not Ready, are going down or have no member, and pods that are waiting."""
     facts = view.api.current(view.now, FRESH_API)
     if facts is None or not facts.nodes:
         return
@@ -136,16 +144,19 @@ def nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     names = {node.name for node in facts.nodes}
     if members and members.keys() != names:
         extra, lacking = sorted(members.keys() - names), sorted(names - members.keys())
-        told = [f"Members without a node: {text.listed(list(map(text.clean, extra)))}."] if extra else []
+        told = []
+        if extra:
+            told.append(f"Members without a node: {text.listed(list(map(text.clean, extra)))}.")
         if lacking:
-            told.append(f"Nodes without a member: {text.listed(list(map(text.clean, lacking)))}.")
+            node_list = text.listed(list(map(text.clean, lacking)))
+            told.append(f"Nodes without a member: {node_list}.")
         yield Finding(
             Code.NODES_DIFFER,
             "nodes",
             Severity.WARNING,
-            "Member list and control plane nodes do not match.",
+            "The member list does not match the control plane nodes.",
             " ".join(told),
-            f"Normal while a member is being replaced.{pick(' enter: which ones', '')}",
+            f"Normal while a member is being replaced.{pick(' Press Enter for details.', '')}",
             effect_of=("voters",) if not extra else (),
         )
     for node in facts.nodes:
@@ -157,7 +168,7 @@ def nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 Severity.WARNING,
                 f"Node {text.clean(node.name)} is not Ready.",
                 text.clean(node.reason),
-                advise_diagnosis(member.label) if member else pick("enter: the reason", ""),
+                advise_diagnosis(member.label) if member else pick("Press Enter to see why.", ""),
                 node.name,
                 member_id=member.id if member else None,
                 effect_of=(member_key(member),) if member else ("voters",),
@@ -168,8 +179,8 @@ def nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"pressure-{node.name}",
                 Severity.WARNING,
                 f"Node {text.clean(node.name)} has disk pressure: its kubelet evicts pods.",
-                "By default etcd shares that disk.",
-                "Free space there, over SSH: sudo du -xhd2 /var | sort -h | tail",
+                "By default, etcd shares that disk.",
+                "Free up space over SSH: sudo du -xhd2 /var | sort -h | tail",
                 node.name,
             )
     for one in leaving(facts):
@@ -178,7 +189,7 @@ def nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             f"leaving-{one.node}",
             Severity.ADVICE,
             one.reason,
-            "Take no other control plane node down meanwhile.",
+            "Do not take another control plane node down in the meantime.",
             one.step,
             one.node,
         )
@@ -200,7 +211,7 @@ def nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
 
 
 def _refusal(problem: Problem) -> str:
-    """Why the API cannot be used although it responds, or before it was contacted."""
+    """Explain why the API cannot be used, if it did respond or was never contacted."""
     if problem.fault is Fault.LOGIN:
         return "The Kubernetes API does not accept this login."
     if problem.fault is Fault.RIGHTS:
@@ -210,18 +221,20 @@ def _refusal(problem: Problem) -> str:
 
 def _still_works(view: ClusterView) -> str:
     ssh = any(host.reach is Reach.SSH for host in view.hosts)
-    works = "Everything over SSH works without it." if ssh else ""
-    return f"{pick('enter: details.', '')} {works}".strip()
+    works = "Everything that uses SSH still works." if ssh else ""
+    return f"{pick('Press Enter for details.', '')} {works}".strip()
 
 
 def _without_api(view: ClusterView) -> str:
-    """Next step if only the API gave access to the hosts; empty if SSH works."""
+    """Return the next step if some hosts were accessible only through the API, or "" if SSH works for all."""
     lost = [host.name for host in view.hosts if host.reach is not Reach.SSH]
-    return f"Only it led to {text.listed(lost)}: make “ssh core@{lost[0]}” work." if lost else ""
+    if not lost:
+        return ""
+    return f"No other access to {text.listed(lost)}. Get “ssh core@{lost[0]}” working."
 
 
 def certificate_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Pending certificate requests of kubelets, without which a rebuilt node cannot join."""
+    """Report pending kubelet certificate requests. A rebuilt node cannot join until they are approved."""
     facts = view.api.current(view.now, FRESH_API)
     if facts is not None and facts.pending_csrs:
         yield Finding(

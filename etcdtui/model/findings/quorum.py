@@ -1,4 +1,4 @@
-"""Rules about the quorum: lost, at its limit, fewer members than nodes, or healthy."""
+"""Rules about quorum: lost, one failure from being lost, fewer members than nodes, or healthy."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from etcdtui.model.write_keys import WriteKey
 
 
 def quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """State of the whole cluster unless it is healthy."""
+    """Report the state of the whole cluster, unless it is healthy."""
     other = keeper(view)
     if health.level is Level.NO_QUORUM:
         way = advise_recovery(view, health)
@@ -35,7 +35,7 @@ def quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Code.QUORUM_LOST,
             "quorum",
             Severity.CRITICAL,
-            "Quorum lost: etcd accepts no writes, the Kubernetes API fails.",
+            "Quorum lost: etcd is rejecting writes and the API is down.",
             health.sentence + (f" Seen from {view.speaking}." if view.speaking else ""),
             way.sentence,
             member_id=way.member_id,
@@ -58,7 +58,7 @@ def quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Severity.CRITICAL,
             "The state of etcd is unknown.",
             health.sentence,
-            advise_access(view) or "Repair the access to a host or to the API first: see the other findings.",
+            advise_access(view) or "First restore access to a host or the API; see the other findings.",
             effect_of=(NO_HOST, NO_NETWORK),
         )
     elif health.nodes:
@@ -69,7 +69,7 @@ def quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Code.NO_TOLERANCE,
             "tolerance",
             Severity.WARNING,
-            "One more failure loses quorum.",
+            "One more failure will lose quorum.",
             health.sentence,
             f"Do not reboot any control plane node. Recover {names or 'the failed member'} first.",
             effect_of=tuple(member_key(row.member) for row in failed_members(health)),
@@ -92,24 +92,24 @@ def _fewer_members_than_nodes(view: ClusterView, health: ClusterHealth) -> Findi
 
 
 def _next_member(view: ClusterView, health: ClusterHealth) -> tuple[str, tuple[str, ...]]:
-    """The step that adds the missing members, and further advice."""
+    """Return the step that adds the missing members, and any further advice."""
     learners = [row.member.label for row in health.members if row.member.learner]
     if any(row.member.learner and not row.member.started for row in health.members):
-        return "Start the learner, or remove it if no node is joining. Reboot no node.", ()
+        return "Start the learner, or remove it if no node is joining. Do not reboot nodes.", ()
     if learners:
-        return f"Wait: {text.listed(learners)} catches up, then votes. Reboot no node.", ()
+        return f"Wait for {text.listed(learners)} to catch up and vote. Do not reboot any node.", ()
     if (other := keeper(view)) and other.recovery:
         return other.recovery, ()
     facts = view.api.value
     if facts is None:
         if _has_operator_files(view):
-            return "Make the API reachable: the etcd operator adds the members, and reports there.", ()
+            return "Make the API reachable: the etcd operator adds the members through it.", ()
         return "Add a member on the other nodes: etcdctl member add", ()
     return _next_member_by_api(view, health, facts)
 
 
 def _has_operator_files(view: ClusterView) -> bool:
-    """OpenShift's etcd operator installs the backup script."""
+    """Return whether any host has the backup script, which OpenShift's etcd operator installs."""
     return any(host.facts.value is not None and host.facts.value.backup_script for host in view.hosts)
 
 
@@ -120,29 +120,30 @@ def _next_member_by_api(
     # Without a member list, any node may be the one that has a member.
     without = [node for node in facts.nodes if members and node.name not in members]
     names = text.listed([text.clean(node.name) for node in without]) or "the other nodes"
-    replaced = "Where another host has taken a node's place, delete that node."
+    replaced = "If another host has taken a node's place, delete that node."
     approve = WriteKey.REQUESTS.shown(view.read_only)
     if down := [node.name for node in without if not node.ready]:
         dead = text.listed(list(map(text.clean, down)))
         rebuild = f"Then rebuild {dead} with empty disks, and approve the CSRs ({approve})."
-        why = "The operator waits for a node that is down, and a rebuilt host cannot use its old Node."
-        return (
-            f"If {text.clean(down[0])} is gone for good, delete it: {write_node_deletion(facts, down[0])}",
-            (why, rebuild),
-        )
+        why = "The operator keeps waiting for a node that is down. A rebuilt host cannot reuse its old Node."
+        delete_command = write_node_deletion(facts, down[0])
+        step = f"If {text.clean(down[0])} is gone for good, delete it: {delete_command}"
+        return step, (why, rebuild)
     if not facts.etcd_operator:
         return f"Add a member on {names}: etcdctl member add", (replaced,)
     if is_guard_blocking(facts, health) and health.quorum.voters < len(facts.nodes):
-        why = f"The quorum guard keeps the etcd operator from adding {names}."
+        why = f"The quorum guard is keeping the etcd operator from adding {names}."
         return f"Turn the quorum guard off until all vote: {GUARD_OFF_COMMAND}", (why,)
     if health.quorum.voters >= len(facts.nodes):
         missing = text.counted(health.nodes - len(facts.nodes), "missing node")
         return f"Build the {missing} with empty disks, then approve the CSRs: {approve}", ()
-    return f"Wait: the etcd operator adds {names}. Reboot no node.", (replaced,)
+    return f"Wait for the etcd operator to add {names}. Do not reboot any node.", (replaced,)
 
 
 def _at_the_limit(health: ClusterHealth) -> bool:
-    """Whether no further failure is tolerated. False while members were not queried yet."""
+    """Return whether one more failure would lose quorum. Return False while some members have not been
+    queried.
+    """
     if health.level is not Level.DEGRADED or health.quorum.tolerance or health.quorum.voters < 2:
         return False
     return not any(row.state is MemberState.UNKNOWN for row in health.members if not row.member.learner)
@@ -153,10 +154,12 @@ def _failures(number: int) -> str:
 
 
 def calm(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """All members are healthy."""
+    """Report that all members are healthy."""
     if health.level is Level.HEALTHY and health.source == "etcd" and health.leader is not None:
-        tolerated, other = health.quorum.tolerance, keeper(view)
-        usual = f"The cluster tolerates {_failures(tolerated) if tolerated else 'no failure'}."
+        tolerated = health.quorum.tolerance
+        other = keeper(view)
+        failures = _failures(tolerated) if tolerated else "no failure"
+        usual = f"The cluster tolerates {failures}."
         yield Finding(
             Code.HEALTHY,
             "good",

@@ -1,4 +1,4 @@
-"""A slow leader delays every write: its finding offers to hand leadership over, whichever rule made it."""
+"""Adds the offer to transfer leadership to any finding about a slow leader, which delays every write."""
 
 from __future__ import annotations
 
@@ -20,15 +20,16 @@ def offer_handover(view: ClusterView, health: ClusterHealth, finding: Finding) -
     leader = health.leader
     if leader is None or finding.member_id != leader.member.id:
         return finding
-    slow = (
-        finding.cause in SLOW_CAUSES if finding.cause else finding.code in (Code.MEMBER_SLOW, Code.DISK_SLOW)
-    )
+    if finding.cause:
+        slow = finding.cause in SLOW_CAUSES
+    else:
+        slow = finding.code in (Code.MEMBER_SLOW, Code.DISK_SLOW)
     if not slow:
         return finding
     seen = get_diagnosis(view, leader.member.id)
     if find_quick_heir(view, leader) is None or (seen is not None and seen.heir_id is None):
         return finding
-    step = advise_repair("hand leadership over", view.read_only, leader.member.label)
+    step = advise_repair("transfer leadership", view.read_only, leader.member.label)
     way = WayOn(WayKind.REPAIR, step, leader.member.id)
-    more = pick(" enter: diagnose it.", f". {advise_diagnosis(leader.member.label)}")
+    more = pick(" Press Enter to diagnose it.", f". {advise_diagnosis(leader.member.label)}")
     return replace(finding, next_step=step if view.read_only else f"{step}{more}", way=way)

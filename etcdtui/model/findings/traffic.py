@@ -1,6 +1,7 @@
-"""Rules about what passes between members and clients: elections, round trips, slow and failed requests.
+"""Rules about the traffic between members and clients: elections, round trips, and slow or failed requests.
 
-All are symptoms. They name the causes that remain, and yield to a finding that explains them.
+All of these are symptoms. Each finding lists the possible causes, and is merged into any finding that
+explains it.
 """
 
 from __future__ import annotations
@@ -23,19 +24,24 @@ from etcdtui.model.findings.finding import (
     member_key,
     slow_key,
 )
-from etcdtui.model.hints import advise_diagnosis, name_diagnosis, name_key
+from etcdtui.model.hints import advise_diagnosis, name_diagnosis, name_key, pick
 from etcdtui.model.members import DiskMetrics, Timing
 
-ELECTIONS = "elections"  # key of the finding
-# Limits of OpenShift's alerts. Those wait for minutes; here a number of samples rules out a single stall.
+ELECTIONS = "elections"  # the key of the finding about leader changes
+# The thresholds of OpenShift's alerts. The alerts wait for minutes; here, a minimum number of samples rules
+# out a single stall.
 CHANGES_ALERT, CHANGES_WITHIN = 5, 600.0
 PROBES = 6
 FAILED_SHARE, CALLS_PER_SECOND, PROPOSALS_PER_SECOND, FAILURES = 0.1, 2.0, 5.0, 50
-STREAMS = ("Watch", "LeaseKeepAlive")  # one that its client closes may count as failed, as in a rollout
+# A stream that its client closes, as happens in a rollout, may be counted as failed.
+STREAMS = ("Watch", "LeaseKeepAlive")
 
 
 def find_elections(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Leader changes that a majority has seen: a member that loses its connection counts some of its own."""
+    """Report frequent leader changes if a majority has seen them.
+
+    One member's count is not enough, because a member that loses its connection counts extra changes.
+    """
     counted = sorted((_count_changes(view, row) for row in health.members), reverse=True)
     changes, seconds = counted[len(counted) // 2] if counted else (0, 0.0)
     if changes > CHANGES_ALERT:
@@ -44,8 +50,8 @@ def find_elections(view: ClusterView, health: ClusterHealth) -> Iterator[Finding
             ELECTIONS,
             Severity.WARNING,
             f"{changes} leader changes within the last {text.age(seconds)}.",
-            "Writes wait during each election. Unless leadership was moved on purpose, the leader's "
-            "heartbeats came late: a slow disk, too little CPU, or the network.",
+            "Writes are delayed during each election. Unless leadership was moved on purpose, the leader's "
+            "heartbeats arrived late because of a slow disk, too little CPU, or the network.",
             _advise_profile(),
             effect_of=("quorum",),
             alert=Alert.LEADER_CHANGES,
@@ -53,7 +59,7 @@ def find_elections(view: ClusterView, health: ClusterHealth) -> Iterator[Finding
 
 
 def _count_changes(view: ClusterView, row: MemberHealth) -> tuple[int, float]:
-    """The changes that it is known to have seen in the last minutes, and within how many seconds."""
+    """Return how many leader changes the member has seen recently, and over how many seconds."""
     metrics = row.endpoint.metrics.current(view.now, FRESH_METRICS) if row.endpoint else None
     if row.endpoint is None or metrics is None or metrics.leader_changes is None:
         return 0, 0.0
@@ -61,14 +67,18 @@ def _count_changes(view: ClusterView, row: MemberHealth) -> tuple[int, float]:
     if metrics.started:
         facts = row.host.facts.value if row.host else None
         offset = (facts.clock_offset if facts else None) or 0.0
-        points.append((metrics.started - offset, 1))  # its first leader is no change
+        # its first leader does not count as a change
+        points.append((metrics.started - offset, 1))
     recent = [(count, view.now - at) for at, count in points if 0 <= view.now - at <= CHANGES_WITHIN]
     count, seconds = min(recent, default=(metrics.leader_changes, 0.0))
     return metrics.leader_changes - count, seconds
 
 
 def find_slow_peers(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """One finding for all pairs. The probe is answered by etcd, so a busy peer looks like a slow network."""
+    """Report all slow round trips between members in one finding.
+
+    etcd itself answers the probe, so a busy peer looks the same as a slow network.
+    """
     slow = [
         (peer.timing.median, row, other)
         for row, metrics in _list_measured(view, health)
@@ -85,8 +95,8 @@ def find_slow_peers(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
         "rtt",
         Severity.WARNING,
         f"{row.member.label} to {other.member.label}: a round trip takes {text.milliseconds(worst)} ms.",
-        f"Medians: {each}. The limit is {RTT_ALERT * 1000:.0f} ms. The cause is the network, or too little "
-        "CPU at either end.",
+        f"Medians: {each}. The limit is {RTT_ALERT * 1000:.0f} ms. "
+        "The cause is the network, or too little CPU at either end.",
         advise_diagnosis(row.member.label),
         row.member.label,
         member_id=row.member.id,
@@ -99,7 +109,7 @@ def find_slow_peers(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
 
 
 def find_slow_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Reads and writes of all clients, as etcd times them."""
+    """Report slow client reads and writes, as timed by etcd."""
     measured = _list_measured(view, health)
     for kind, limit, alert, timings in (
         ("reads", READS_ALERT, Alert.READS_SLOW, [(row, now.reads) for row, now in measured]),
@@ -112,9 +122,9 @@ def find_slow_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
                 Code.REQUESTS_SLOW,
                 f"requests-{kind}",
                 Severity.WARNING,
-                f"{row.member.label}: slow {kind} of clients, p99 {timing.tail:.1f} s.",
-                f"Of {text.grouped(timing.count)} {kind}; the limit is {limit:.0f} s. The cause is a slow "
-                "disk, too little CPU, the network, or large requests.",
+                f"{row.member.label}: slow client {kind}, p99 {timing.tail:.1f} s.",
+                f"Measured over {text.grouped(timing.count)} {kind}; the limit is {limit:.0f} s. "
+                "The cause is a slow disk, too little CPU, the network, or large requests.",
                 advise_diagnosis(row.member.label),
                 row.member.label,
                 member_id=row.member.id,
@@ -124,12 +134,16 @@ def find_slow_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
 
 
 def _exceeds(timing: Timing, limit: float) -> bool:
-    """Among few requests, those that waited for one election would decide the p99."""
+    """Return whether the requests are slower than ``threshold``.
+
+    With few requests the median is used, because those that waited for a single election would dominate the
+    p99.
+    """
     return (timing.count >= 500 and timing.tail > limit) or (timing.count >= 20 and timing.median > limit)
 
 
 def find_failures(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Requests and proposals that fail, each for the member with the most."""
+    """Report failing requests and failing proposals, each for the member that has the most."""
     measured = [(row, now, now.window) for row, now in _list_measured(view, health) if now.window]
     failing = [
         (row, calls, window)
@@ -146,9 +160,9 @@ def find_failures(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             Code.REQUESTS_FAIL,
             "requests-fail",
             Severity.WARNING,
-            f"{row.member.label}: {calls.failed / calls.count:.0%} of the {method} requests fail.",
+            f"{row.member.label}: {calls.failed / calls.count:.0%} of {method} requests are failing.",
             f"{text.grouped(calls.failed)} of {text.grouped(calls.count)} in the last {text.age(window)}.",
-            f"Read the errors in its log: {name_key('l on the member', ':logs')}.",
+            f"Read the errors in its log ({name_key('press l on the member', ':logs')}).",
             row.member.label,
             effect_of=("alarm-nospace", "alarm-corrupt", *_list_causes(health)),
             alert=Alert.REQUESTS_FAIL,
@@ -165,7 +179,8 @@ def find_failures(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             "proposals-fail",
             Severity.WARNING,
             f"{row.member.label}: {text.grouped(failed)} proposals failed in the last {text.age(window)}.",
-            "These writes were not committed: no leader, a slow disk, too little CPU, or the network.",
+            "These writes were not committed. The cause is a missing leader, a slow disk, too little CPU, "
+            "or the network.",
             _advise_profile(),
             row.member.label,
             effect_of=(*_list_causes(health), "requests-fail"),
@@ -174,7 +189,10 @@ def find_failures(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
 
 
 def _list_measured(view: ClusterView, health: ClusterHealth) -> list[tuple[MemberHealth, DiskMetrics]]:
-    """Without members that do not vote: they have their own finding, and a learner refuses requests."""
+    """Return the voting members with their recent metrics.
+
+    Members that are not voting have a finding of their own, and a learner rejects requests.
+    """
     return [(row, now) for row in health.members if row.votes and (now := get_metrics(view, row))]
 
 
@@ -187,4 +205,7 @@ RULES: tuple[Rule, ...] = (find_elections, find_slow_peers, find_slow_requests, 
 
 
 def _advise_profile() -> str:
-    return f"{name_diagnosis('a member')} measures disks, CPUs, the network and the clients."
+    return pick(
+        "Press Enter on a member to measure disks, CPUs, network and clients.",
+        f"Measure disks, CPUs, network and clients: {name_diagnosis('a member')}",
+    )

@@ -1,4 +1,4 @@
-"""Rules about a control plane that has not settled: a restore pod, a rollout that is due or stuck."""
+"""Rules about a control plane that is not yet stable: a restore pod, or a rollout that is due or stuck."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from etcdtui.model.findings.finding import Finding, Rule, Severity
 
 
 def report_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    conditions = " For that, nodes that are gone must be deleted, and the quorum guard must be off."
+    conditions = " This requires deleting any nodes that are gone and turning the quorum guard off."
     for node, kind in find_restore_pods(view).items():
         item = describe_restore_pod(node, kind)
         endangers_others = kind is RestorePod.QUORUM and health.quorum.voters > 1
@@ -27,7 +27,7 @@ def report_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
             f"restore-pod-{node}",
             Severity.CRITICAL if endangers_others else Severity.WARNING,
             f"{item.state}.",
-            f"The etcd operator replaces it in its next rollout.{conditions if health.nodes else ''}",
+            f"The etcd operator will replace it in its next rollout.{conditions if health.nodes else ''}",
             item.step,
             node,
         )
@@ -53,9 +53,10 @@ def report_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding
             Code.ROLLOUT_DUE,
             "rollout-due",
             Severity.ADVICE,
-            "A rollout of etcd is still to come.",
-            "The members have changed since the etcd operator's latest revision. The next restarts them all.",
-            "Wait until it has finished before a backup or a reboot.",
+            "An etcd rollout is still pending.",
+            "The members have changed since the etcd operator's latest revision. "
+            "Its next revision will restart them all.",
+            "Wait until it has finished before you back up or reboot.",
             effect_of=("voters", "tolerance"),
         )
 

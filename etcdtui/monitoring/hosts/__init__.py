@@ -1,1 +1,1 @@
-"""The hosts of a cluster: which there are, and how each is reached."""
+"""Discovers the hosts of a cluster, and manages how each is reached."""

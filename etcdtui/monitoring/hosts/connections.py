@@ -18,12 +18,12 @@ Connect = Callable[[Host, SshOptions], Runner]
 
 
 def is_local(host: Host) -> bool:
-    """Whether ``host`` is the machine on which this program runs."""
+    """Return whether ``host`` is the machine on which this program runs."""
     return host.address == "local"
 
 
 def connect(host: Host, options: SshOptions) -> Runner:
-    """A runner for a host: SSH, or local when its address is "local". Opens no connection yet."""
+    """Return an SSH runner for the host, or a local one for the address "local", without connecting."""
     if is_local(host):
         from etcdtui.remote.local import LocalRunner
 
@@ -35,7 +35,7 @@ def connect(host: Host, options: SshOptions) -> Runner:
 
 
 class ApiWay:
-    """Shared API client; logs in on first use, and again when its kubeconfig changed."""
+    """A shared API client that logs in on first use, and again whenever its kubeconfig changes."""
 
     def __init__(self, config: ClusterConfig, log: CommandLog) -> None:
         self._config, self._log = config, log
@@ -44,10 +44,12 @@ class ApiWay:
         self._closed = False
 
     def get(self) -> Api:
-        """Raises ConfigError where none is configured, and as ``Api.load``."""
+        """Return the logged-in client. Raises ConfigError if no API is configured, and the errors of
+        ``Api.load``.
+        """
         if self._config.kubeconfig is None:
             raise ConfigError(
-                f"No API is configured for {self._config.name}.", "Name its kubeconfig in clusters.toml."
+                f"No API is configured for {self._config.name}.", "Set its kubeconfig in clusters.toml."
             )
         from etcdtui.remote.kubernetes.api import Api  # kubernetes is slow to import, and may not be needed
 
@@ -59,17 +61,18 @@ class ApiWay:
                     self._log,
                     read_only=self._config.read_only,
                 )
-            # After that: ``close`` waits for no login, and finds the client or is found here.
+            # Check only after creating the client. ``close`` does not take the lock, so that it never waits
+            # for a login: either it sees the client, or its flag is seen here.
             if self._closed:
-                raise Unreachable(
-                    f"The API of {self._config.name} is not asked any more: etcdtui let go of it."
-                )
+                raise Unreachable(f"The connection to the API of {self._config.name} has been closed.")
             if self._api.changed or not self._api.server:
                 self._api.load()
             return self._api
 
     def close(self) -> None:
-        """Safe before the first use, and twice. Later requests for a connection are refused."""
+        """Close the client and refuse later requests for it. Safe to call before the first use, and more than
+        once.
+        """
         self._closed = True
         api = self._api
         if api is not None:

@@ -1,4 +1,4 @@
-"""Names and identities of discovered hosts: which of them are the same machine. Pure."""
+"""Works out which discovered hosts are the same machine, from their names and addresses."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _NAME = re.compile(r"[A-Za-z0-9._:%][A-Za-z0-9._:%-]*\Z")
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """Names, in lower case, and addresses that a machine reports for itself."""
+    """The lower-case names and the addresses that a machine reports for itself."""
 
     names: frozenset[str] = frozenset()
     addresses: frozenset[str] = frozenset()
@@ -27,7 +27,7 @@ class Identity:
 
 @dataclass(frozen=True, slots=True)
 class KnownHost:
-    """A known host. ``found``: discovered, not configured. ``identity`` is None until it has answered."""
+    """A configured or discovered host. ``identity`` is None until the host has responded."""
 
     name: str
     address: str
@@ -35,7 +35,7 @@ class KnownHost:
     identity: Identity | None = None
 
     def is_node(self, name: str, address: str) -> bool:
-        """Whether the node called ``name`` at ``address`` is known to be this host."""
+        """Return whether the node with this name and address is known to be this host."""
         own = self.identity
         if own is not None and name.lower() in own.names:
             return True
@@ -43,11 +43,14 @@ class KnownHost:
         return there and not loopback(address)
 
     def has(self, address: str) -> bool:
-        """Whether it is reached at ``address``; forwarded ports put several hosts on one loopback address."""
+        """Return whether the host is reached at ``address``.
+
+        With forwarded ports, several hosts share one loopback address.
+        """
         return _canonical(address) == _canonical(self.address)
 
     def contradicts(self, other: KnownHost) -> bool:
-        """Whether both have reported their names, and none is the same."""
+        """Return whether both hosts have reported their names, and they have none in common."""
         if self.identity is None or other.identity is None:
             return False
         one, two = self.identity.names, other.identity.names
@@ -55,26 +58,27 @@ class KnownHost:
 
 
 def found_host(name: str, address: str, config: ClusterConfig) -> Host:
-    """A host named by etcd, the API or a saved file; login settings are those of the first configured host.
+    """Return a Host for a name and address from etcd, the API or a saved file.
 
-    Its name and address reach ssh_config's patterns and the user's ProxyCommand, which a shell runs. Raises
-    UnexpectedOutput for anything that cannot be a host name.
+    It gets the login settings of the first configured host. Its name and address end up in ssh_config
+    patterns and in the user's ProxyCommand, which a shell runs, so anything that cannot be a host name raises
+    UnexpectedOutput.
     """
     bare = address[1:-1] if address.startswith("[") and address.endswith("]") else address
     for word in (name, bare):
         if not _NAME.match(word):
             raise UnexpectedOutput(
-                f"The cluster names a host {clean(name, 60)!r} with the address {clean(address, 60)!r}: no "
-                "host is called so, and etcdtui does not connect to it.",
-                "Look in the member list and at the nodes how it came there. If there is such a host, name "
-                "it in the configuration.",
+                f"The cluster lists a host {clean(name, 60)!r} with the address {clean(address, 60)!r}. "
+                "That is not a valid host name, so etcdtui will not connect to it.",
+                "Check the member list and the nodes to see where it came from. If the host exists, add "
+                "it to the configuration.",
             )
     first = config.hosts[0] if config.hosts else None
     return Host(name, bare, first.port if first else None, first.user if first else None, config.layout)
 
 
 def identity_of(access: HostAccess) -> Identity:
-    """The identity that a host reports. "localhost" does not count as a name."""
+    """Return the identity that a host reports. "localhost" does not count as a name."""
     names = {access.hostname.lower(), access.node.lower()}
     addresses = {*access.addresses, *(address for name, address in access.peers if name == access.node)}
     return Identity(
@@ -84,11 +88,11 @@ def identity_of(access: HostAccess) -> Identity:
 
 
 def twins(hosts: Sequence[KnownHost]) -> dict[str, str]:
-    """Duplicates among discovered hosts: name to the host it is, a configured one if possible, else the
-    earlier.
+    """Map the name of each discovered host that is a duplicate to the name of the host that it duplicates.
 
-    Proof is an equal address, or what the other host reported of itself. Names that merely look alike prove
-    nothing, and hosts that report different names are never the same.
+    A configured host is preferred as the original, and otherwise the earlier one. Two hosts match if their
+    addresses are equal, or if the original reported the other's name or address as its own. Similar names are
+    not evidence, and hosts that report different names never match.
     """
     same: dict[str, str] = {}
     for place, host in enumerate(hosts):
@@ -103,7 +107,10 @@ def twins(hosts: Sequence[KnownHost]) -> dict[str, str]:
 
 
 def supposed(access: HostAccess) -> MemberList:
-    """A provisional member list from etcd.env; a name only where its address belongs to one node alone."""
+    """Return a provisional member list from a host's etcd.env.
+
+    A member gets a name only if its address belongs to exactly one node.
+    """
     peers = [(name, _canonical(address)) for name, address in access.peers]
     addresses = [address for _, address in peers]
     names = {address: name for name, address in peers if addresses.count(address) == 1}
@@ -117,12 +124,12 @@ def supposed(access: HostAccess) -> MemberList:
 
 
 def urls_of(listed: MemberList) -> list[str]:
-    """The first client URL of each member."""
+    """Return the first client URL of each member."""
     return [url for member in listed.members for url in member.client_urls[:1]]
 
 
 def host_part(url: str) -> str:
-    """The host of a URL without brackets; empty if it has none."""
+    """Return the host of a URL without brackets, or "" if it has none."""
     try:
         return urlsplit(url).hostname or ""
     except ValueError:
@@ -130,7 +137,6 @@ def host_part(url: str) -> str:
 
 
 def loopback(address: str) -> bool:
-    """Whether the address is loopback."""
     try:
         return ipaddress.ip_address(address).is_loopback
     except ValueError:

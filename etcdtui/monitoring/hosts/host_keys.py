@@ -1,4 +1,4 @@
-"""Unknown host keys, kept until the user has compared their fingerprints."""
+"""Holds unknown host keys until the user has checked their fingerprints."""
 
 from __future__ import annotations
 
@@ -11,18 +11,20 @@ from etcdtui.errors import HostKeyUnknown
 
 
 class HostKeys:
-    """Safe from any thread."""
+    """The unknown SSH host key of each host. Thread-safe."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._unknown: dict[str, HostKeyUnknown] = {}  # by the name of the host
+        self._unknown: dict[str, HostKeyUnknown] = {}  # by host name
 
     def unknown(self) -> Sequence[HostKeyUnknown]:
         with self._lock:
             return tuple(self._unknown.values())
 
     def heard(self, host: str, key: HostKeyUnknown | None) -> None:
-        """Record an unknown key of ``host``; None removes it: the key is known now, or the host is gone."""
+        """Record the unknown key of ``host``. Pass None to remove it once the key is known or the host is
+        gone.
+        """
         with self._lock:
             if key is None:
                 self._unknown.pop(host, None)
@@ -30,7 +32,7 @@ class HostKeys:
                 self._unknown[host] = key
 
     def trust(self, key: HostKeyUnknown, host_of: Callable[[str], Host | None], options: SshOptions) -> None:
-        """Append the key to the first known_hosts file that ssh_config, or our configuration, names for that
+        """Append the key to the first known_hosts file that ssh_config or our configuration sets for its
         host.
 
         Raises ConfigError.

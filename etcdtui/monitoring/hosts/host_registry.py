@@ -1,4 +1,4 @@
-"""Registry of a cluster's hosts, configured and discovered; merges those that are the same machine."""
+"""The registry of a cluster's configured and discovered hosts. It merges hosts that are the same machine."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from etcdtui.openshift.host.host_output import HostAccess
 
 
 class HostRegistry:
-    """Safe from any thread. Merged hosts stay merged until the program ends."""
+    """The hosts of a cluster, by name. Thread-safe. Merged hosts stay merged until the program exits."""
 
     def __init__(self, config: ClusterConfig) -> None:
         self._config = config
@@ -19,14 +19,14 @@ class HostRegistry:
         self._lock = threading.Lock()
         self._hosts: dict[str, Host] = {}
         self._identities: dict[str, Identity] = {}
-        self._twins: dict[str, str] = {}  # discovered name -> name of the host that it is
+        self._twins: dict[str, str] = {}  # discovered name -> canonical name
 
     def add(self, host: Host) -> None:
         with self._lock:
             self._hosts[host.name] = host
 
     def kept(self, name: str) -> str:
-        """The name under which the host called ``name`` is registered."""
+        """Return the name under which the host called ``name`` is registered."""
         with self._lock:
             return self._twins.get(name, name)
 
@@ -39,10 +39,10 @@ class HostRegistry:
             return tuple(self._hosts.values())
 
     def find(self, name: str, address: str) -> Host | str | None:
-        """Resolve a discovered name: a new host, or the name of the known host that it is.
+        """Resolve a discovered name to a new Host, or to the name of the known host that it refers to.
 
-        None if it was resolved before, or if another host has its address. Raises UnexpectedOutput for what
-        cannot be a host name.
+        Return None if the name was resolved before, or if another host has its address. Raises
+        UnexpectedOutput for anything that cannot be a host name.
         """
         host = found_host(name, address, self._config)
         with self._lock:
@@ -51,14 +51,19 @@ class HostRegistry:
             known = self._known()
             same = twins([*known, KnownHost(name, host.address, True)]).get(name)
             if same is None:
-                # With forwarded ports several nodes share an address: only the API can distinguish them.
+                # With forwarded ports several nodes share an address, and only the API can tell them apart.
                 taken = any(other.has(host.address) for other in known)
-                return None if taken and not (self._by_api and loopback(host.address)) else host
+                if taken and not (self._by_api and loopback(host.address)):
+                    return None
+                return host
             self._twins[name] = same
             return same
 
     def identified(self, name: str, access: HostAccess) -> dict[str, str]:
-        """Record a host's identity and remove discovered duplicates; returns each with the host it is."""
+        """Record a host's identity, and remove the discovered hosts that turn out to be duplicates.
+
+        Return a mapping from each duplicate's name to its canonical name.
+        """
         with self._lock:
             if name not in self._hosts:
                 return {}

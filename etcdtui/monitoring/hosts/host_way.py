@@ -1,4 +1,6 @@
-"""Transport to one host: SSH where it answers, else the Kubernetes API; switches when one fails."""
+"""The transport to one host. It uses SSH if possible and the Kubernetes API otherwise, and fails over between
+them.
+"""
 
 from __future__ import annotations
 
@@ -25,46 +27,48 @@ from etcdtui.openshift.paths import Layout
 from etcdtui.remote.ping import RESTART, Ping
 from etcdtui.remote.runner import Completed, Runner, Stream
 
-PREFER = 0.8  # seconds that SSH has before the API is tried as well
-AGAIN = 30.0  # seconds between retries of SSH while the API is in use
-API_AGAIN = 2.0  # the same for the API while neither works: single requests fail when etcd is unhealthy
-OPEN = 90.0  # seconds for a debug pod to start and run a first command
-CONNECT = 8.0  # seconds for a new connection to be made
+PREFER = 0.8  # after this, the API is tried too
+AGAIN = 30.0  # seconds, while the API is in use
+# Seconds, while neither works. Single API requests fail when etcd is unhealthy.
+API_AGAIN = 2.0
+OPEN = 90.0  # seconds to start and run a first command
+CONNECT = 8.0  # seconds
 
 log = logging.getLogger(__name__)
 
 
 class Node(Runner, Protocol):
-    """A host reached through the API, as in ``remote.kubernetes.node_runner``."""
+    """A runner for a host that is reached through the API, as in ``remote.kubernetes.node_runner``."""
 
     def allow(self) -> None: ...
     def withdraw(self) -> None: ...
 
 
 class HostWay:
-    """A Runner over both transports. ``ssh`` or ``api`` is None where that one is not to be used.
+    """A Runner that uses SSH or the API. ``ssh`` or ``api`` is None if that method must not be used.
 
-    Commands for etcd's pod (``oc exec``) always go through the API. Only one thread may call ``ping``.
+    Commands for the etcd pod (``oc exec``) always go through the API. Only one thread may call ``ping``.
     """
 
     def __init__(self, layout: Layout, pod: Callable[[], str], ssh: Runner | None, api: Node | None) -> None:
-        """``pod`` gives the name of etcd's pod on the host."""
+        """Set up the transport. ``get_pod_name`` returns the name of the etcd pod on the host."""
         first = ssh or api
         assert first is not None
         self.host = first.host
         self._in_use = Reach.API if ssh is None else Reach.SSH
         self._opened = False
-        self._podless = False  # etcd's own pod is missing
-        self._podless_until = 0.0  # monotonic time of the next look for it
+        self._podless = False
+        self._podless_until = 0.0  # monotonic
         self.layout, self._pod = layout, pod
         self._ssh, self._api = ssh, api
-        self._news = threading.Event()  # set when an attempt ends
+        self._news = threading.Event()
         self._tries: dict[Reach, _Attempt] = {}
         self._echo: Ping | None = None
-        self._worked = False  # SSH has worked in this run
-        self._try_again = False  # a reconnection was requested
-        self._renew = False  # the next ping needs a new connection
-        self.chosen = threading.Event()  # set once it is known which transport commands should take
+        self._worked = False
+        self._try_again = False
+        self._renew = False
+        # Set once it is known which access method commands should use.
+        self.chosen = threading.Event()
         if ssh is None or api is None:
             self.chosen.set()
 
@@ -74,12 +78,12 @@ class HostWay:
 
     @property
     def ssh(self) -> Runner | None:
-        """SSH alone, whichever transport is in use."""
+        """The SSH runner, whichever access method is in use."""
         return self._ssh
 
     @property
     def awaits_ssh(self) -> bool:
-        """Whether SSH may take over from the API soon: its attempt has not failed so far."""
+        """Whether SSH may soon take over from the API, because its attempt has not failed so far."""
         tried = self._tries.get(Reach.SSH)
         return self._in_use is Reach.API and tried is not None and tried.error is None
 
@@ -91,11 +95,11 @@ class HostWay:
 
     @property
     def looking(self) -> Layout:
-        """The layout for commands that read the host, or as much of it as the pod shows."""
+        """The layout for commands that read the host, or as much of it as is visible from the etcd pod."""
         return self.layout if self.reach.whole else self.asking
 
     def open(self) -> None:
-        """Give commands access to the host itself, by a debug pod where SSH does not reach it. Blocks."""
+        """Give commands access to the host itself, using a debug pod if SSH cannot reach it. Blocks."""
         if self._in_use is Reach.API and self._api is not None:
             self._api.allow()
             try:
@@ -107,7 +111,7 @@ class HostWay:
             self._opened = True
 
     def shut(self) -> None:
-        """Delete the debug pod that ``open`` created. Raises as the API does."""
+        """Delete the debug pod that ``open_host_access`` created. Raises the API's errors."""
         if self._api is not None and self._opened:
             self._opened = self._podless = False
             self._renew = True
@@ -120,9 +124,10 @@ class HostWay:
         return tried.error if tried is not None and isinstance(tried.error, HostKeyUnknown) else None
 
     def ping(self, timeout: float) -> float:
-        """Time one round trip, in seconds; switches the transport when the one in use fails.
+        """Time one round trip in seconds, and switch to the other access method if the active one fails.
 
-        Raises as ``Ping.ping``; where both fail, the error that says more about the host.
+        Raises the errors of ``Ping.ping``. If both methods fail, it raises the error that says more about the
+        host.
         """
         if self._ssh is None or self._api is None:
             return self._beat(timeout)
@@ -135,7 +140,7 @@ class HostWay:
             try:
                 return self._beat(timeout)
             except EtcdTuiError as error:
-                log.info("%s is lost %s: %s", self.host, self.reach.by, error, extra={"about": self.host})
+                log.info("lost %s %s: %s", self.host, self.reach.by, error, extra={"about": self.host})
                 self._let_go()
                 self._forget_tries()
         try:
@@ -156,7 +161,8 @@ class HostWay:
         try:
             return echo.ping(timeout)
         except Dropped:
-            # rollouts and load balancers end streams regularly: only a new one shows whether the host answers
+            # Rollouts and load balancers regularly end streams, so only a new stream shows whether the host
+            # responds.
             pass
         except NotFound:
             if not self._opened:
@@ -166,7 +172,7 @@ class HostWay:
         except NotFound:
             if not self._opened or self._podless:
                 raise
-        # etcd's pod is missing, perhaps during a replacement: the debug pod still works.
+        # The etcd pod is missing, perhaps because of a replacement, but the debug pod still works.
         self._podless, self._podless_until = True, time.monotonic() + AGAIN
         return self._hold(self._new_echo(Reach.API)).ping(max(timeout, RESTART))
 
@@ -183,7 +189,7 @@ class HostWay:
                 runner.reconnect()
 
     def hang_up(self) -> None:
-        """End a ping under way; both connections stay open."""
+        """Interrupt a ping in progress. Both connections stay open."""
         for echo in (self._echo, *(tried.echo for tried in tuple(self._tries.values()))):
             if echo is not None:
                 echo.close()
@@ -201,7 +207,10 @@ class HostWay:
         return runner
 
     def _first(self, timeout: float) -> Reach:
-        """The first transport that answers; the API is tried when SSH is slow. Raises one of their errors."""
+        """Return the first access method that works. The API is tried if SSH fails or is slow.
+
+        If neither works, raise one of their errors.
+        """
         began = time.monotonic()
         ssh, api = self._attempt(Reach.SSH), None
         while True:
@@ -218,19 +227,19 @@ class HostWay:
             self._news.wait(min(timeout, PREFER if api is None else timeout) - waited)
 
     def _choose_error(self, ssh: EtcdTuiError | None, api: EtcdTuiError | None) -> EtcdTuiError:
-        """The error that says more about the host; None stands for silence so far."""
-        # An API server that is down says nothing about it, and neither does SSH where that never worked.
+        """Return the error that says more about the host. None means that an attempt is still running."""
+        # An API server that is down says nothing about the host, and neither does SSH if it has never worked.
         down = isinstance(api, ConnectionRefused | NameUnknown | TimedOut) and not isinstance(api, Unanswered)
         by_ssh = self._worked or down or not (ssh or api)
         self._in_use = Reach.SSH if by_ssh else Reach.API
         if not by_ssh and ssh is not None and (api is None or isinstance(api, Unanswered)):
-            # Without a quorum the API hangs for good, and SSH is what has to be repaired.
-            return Unanswered(f"The API starts no command on {self.host} in time. {ssh.message}", ssh.hint)
-        silence = TimedOut(f"{self.host} answers neither over SSH nor through the API.")
+            # Without quorum the API hangs indefinitely, so SSH is what needs to be repaired.
+            return Unanswered(f"The API timed out starting a command on {self.host}. {ssh.message}", ssh.hint)
+        silence = TimedOut(f"{self.host} is not responding over SSH or through the API.")
         return (ssh if by_ssh else api) or silence
 
     def _attempt(self, reach: Reach) -> _Attempt:
-        """The attempt under way, or the last one if it is recent enough."""
+        """Return the running attempt or a recent one, or else start a new attempt."""
         tried = self._tries.get(reach)
         again = AGAIN if reach is Reach.SSH else API_AGAIN
         if tried is not None and tried.over and time.monotonic() - tried.ended > again:
@@ -244,10 +253,12 @@ class HostWay:
         """Switch to the connection of a successful attempt."""
         taken = self._tries.pop(reach).echo
         instead = " instead of SSH" if reach is Reach.API else ""
-        log.info("%s is reached %s%s", self.host, reach.by, instead, extra={"about": self.host})
-        self._in_use, self._worked = reach, self._worked or reach is Reach.SSH
+        log.info("connected to %s %s%s", self.host, reach.by, instead, extra={"about": self.host})
+        self._in_use = reach
         if reach is Reach.SSH:
+            self._worked = True
             self._forget_tries()
+
         return self._hold(taken)
 
     def _hold(self, echo: Ping) -> Ping:
@@ -274,7 +285,7 @@ class HostWay:
 
 
 class _Attempt:
-    """One attempt to reach a host over one transport. Sets ``news`` when it ends."""
+    """One attempt to reach a host by one access method. It sets ``finished_event`` when it is done."""
 
     def __init__(self, echo: Ping, news: threading.Event) -> None:
         self.echo, self._news = echo, news

@@ -1,4 +1,4 @@
-"""Transports to all hosts of a cluster, as its configuration allows, and cleanup of debug pods."""
+"""Creates and holds the transport to each host of a cluster, and cleans up debug pods."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ from etcdtui.remote.runner import Runner
 
 
 class HostWays:
-    """Transports by host name. ``view`` is needed to find each host's node. Safe from any thread."""
+    """The transports to all hosts, by host name. Thread-safe.
+
+    ``get_view`` is used to find each host's node.
+    """
 
     def __init__(
         self,
@@ -35,7 +38,10 @@ class HostWays:
         self._swept = False
 
     def add(self, host: Host) -> HostWay:
-        """Opens no connection yet. Raises as ``connect`` where SSH is the only transport."""
+        """Create the transport to a host with the access methods that the configuration allows.
+
+        It does not connect yet. If SSH is the only method, this raises the errors of ``connect``.
+        """
         by_api = self._config.kubeconfig is not None and self._config.reach != "ssh" and not is_local(host)
         forwarded = host not in self._config.hosts and _is_this_machine(host, self._config.ssh)
         ssh: Runner | None = None
@@ -61,12 +67,13 @@ class HostWays:
             return tuple(self._ways.values())
 
     def sweep(self) -> None:
-        """Delete debug pods left by earlier runs on this machine; once, in the background."""
+        """Delete debug pods left behind by earlier runs on this machine, once and in the background."""
 
         def work() -> None:
             from etcdtui.remote.kubernetes.own_pods import sweep
 
-            with suppress(EtcdTuiError):  # they end by themselves, and the next start tries again
+            # They exit by themselves, and the next run tries again.
+            with suppress(EtcdTuiError):
                 sweep(self._api.get())
 
         wanted = self._config.reach != "ssh" and not self._config.read_only
@@ -75,7 +82,7 @@ class HostWays:
             threading.Thread(target=work, name="sweep", daemon=True).start()
 
     def shut(self) -> None:
-        """Delete every debug pod. Raises the first error, after trying all."""
+        """Delete every debug pod. If any deletion fails, raise the first error after trying them all."""
         failed: list[EtcdTuiError] = []
         for way in self.all():
             try:
@@ -87,8 +94,10 @@ class HostWays:
 
 
 def _is_this_machine(host: Host, options: SshOptions) -> bool:
-    """Whether SSH to a host found through the API would reach this very machine: with forwarded ports the API
-    gives a loopback address. ssh_config may lead elsewhere from there."""
+    """Return whether SSH to a host that was discovered through the API would end up on this machine.
+
+    With forwarded ports the API reports a loopback address, although ssh_config may redirect it elsewhere.
+    """
     if not loopback(host.address):
         return False
     from etcdtui.remote.ssh.config import resolve
@@ -101,7 +110,6 @@ def _is_this_machine(host: Host, options: SshOptions) -> bool:
 
 
 def node_of(host: Host, view: ClusterView) -> str:
-    """The node name of ``host``."""
     seen = next((one for one in view.hosts if one.name == host.name), None)
     if seen is not None and seen.node:
         return seen.node
@@ -114,7 +122,7 @@ def node_of(host: Host, view: ClusterView) -> str:
 
 
 class LoggedNode(LoggedRunner):
-    """A host behind the API whose commands are recorded in the command log."""
+    """A runner for a host behind the API, which records its commands in the command log."""
 
     def __init__(self, node: Node, log: CommandLog) -> None:
         super().__init__(node, log)

@@ -1,4 +1,4 @@
-"""Selection of the query host: a reachable host through which etcd is queried, replaced when it fails."""
+"""Selects the query host, a reachable host through which etcd is queried, and replaces it when it fails."""
 
 from __future__ import annotations
 
@@ -16,7 +16,9 @@ from etcdtui.remote.runner import Runner
 
 @dataclass(frozen=True, slots=True)
 class QueryHost:
-    """The selected host. ``turn`` grows with each change, so that pipes of an earlier one are recognised."""
+    """The selected host. ``generation`` increases with each change, which identifies pipes of an earlier
+    host.
+    """
 
     host: str
     runner: Runner
@@ -26,7 +28,7 @@ class QueryHost:
 
 
 class QueryHostSelector:
-    """Keeps the selected host while it answers; ``on_change`` is called after each change."""
+    """Keeps the same query host for as long as it responds. ``on_change`` is called after each change."""
 
     def __init__(self, state: ClusterState, on_change: Callable[[], None]) -> None:
         self._state = state
@@ -38,30 +40,32 @@ class QueryHostSelector:
         self._turn = 0
 
     def prefer(self, host: str) -> None:
-        """Prefer a host while it can be used: the one selected in the last run."""
+        """Prefer this host, normally the one from the last run, whenever it is usable."""
         with self._lock:
             self._preferred = host
 
     def chosen(self) -> QueryHost:
-        """The selected host. Raises Unreachable while there is none."""
+        """Return the selected host. Raises Unreachable if there is none."""
         with self._lock:
             if self._chosen is None:
                 raise Unreachable(
-                    "No control plane host can be used to ask etcd.", "See the findings on each host."
+                    "No control plane host can be used to query etcd.", "See the findings for each host."
                 )
             return self._chosen
 
     def usable(self) -> tuple[QueryHost, ...]:
-        """Every host that can query etcd now."""
+        """Return every host that can query etcd now."""
         with self._lock:
             return tuple(QueryHost(host, *self._able[host], self._turn) for host in self._ranked())
 
     def etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
-        """A host other than ``avoid`` with etcdctl, and the command prefix. Hosts with a healthy member come
-        first, because etcdctl runs in its container; then the selected host.
+        """Return a host other than ``avoid`` that has etcdctl, and the command prefix for it.
 
-        The commands are shown now and run later, so they contain no container ID, which a rollout changes.
-        Raises Unreachable if there is none.
+        Hosts with a healthy member are preferred, because etcdctl runs in the member's container. After that,
+        the selected host is preferred.
+
+        The commands are shown now but run later, so they contain no container ID, which a rollout would
+        change. Raises Unreachable if there is no such host.
         """
         well = {row.host.name for row in judge(self._state.view()).members if row.well and row.host}
         with self._lock:
@@ -71,11 +75,11 @@ class QueryHostSelector:
                 if access.can_etcdctl and host != avoid:
                     return host, access.client(sudo).lasting
         raise Unreachable(
-            "No control plane host with an etcdctl can be reached.", "See the findings on each host."
+            "No control plane host with etcdctl can be reached.", "See the findings for each host."
         )
 
     def http_port(self, url: str) -> int | None:
-        """The port on which the etcd at ``url`` serves HTTP alone, from the manifest on its own host."""
+        """Return the HTTP-only port of the etcd at ``url``, according to the manifest on its own host."""
         view = self._state.view()
         members = view.members.value.members if view.members.value else ()
         own = next((view.host_of(member) for member in members if url in member.client_urls), None)
@@ -83,7 +87,7 @@ class QueryHostSelector:
             return self._able[own.name][1].http_port if own and own.name in self._able else None
 
     def able(self, host: str, runner: Runner, access: HostAccess, sudo: tuple[str, ...]) -> None:
-        """Add a host that answers and can query etcd."""
+        """Add a host that responds and can query etcd."""
         with self._lock:
             self._able[host] = (runner, access, sudo)
             stays = self._chosen is not None and not (
@@ -106,7 +110,7 @@ class QueryHostSelector:
         self._choose()
 
     def another(self, seen: Container[str]) -> bool:
-        """Select a host that is not in ``seen``. Returns False if there is none."""
+        """Select a host that is not in ``tried``. Return False if there is none."""
         with self._lock:
             unseen = [host for host in self._ranked() if host not in seen]
             if not unseen:
@@ -116,7 +120,7 @@ class QueryHostSelector:
         return True
 
     def _ranked(self) -> list[str]:
-        """Usable hosts; those that can hold a pipe open come before those with etcdctl alone."""
+        """Return the usable hosts. Those that can keep a pipe open come before etcdctl-only hosts."""
         return sorted(self._able, key=lambda host: (not self._able[host][1].can_pipe, host))
 
     def _choose(self) -> None:
@@ -127,6 +131,6 @@ class QueryHostSelector:
                 host = self._preferred if self._preferred in self._able else self._ranked()[0]
                 self._turn += 1
                 self._chosen = QueryHost(host, *self._able[host], self._turn)
-            # Under the lock, so that an older choice never overwrites a newer one.
+            # Do this under the lock, so that an older choice never overwrites a newer one.
             self._state.query_host(self._chosen.host if self._chosen else "", len(self._able))
         self._on_change()

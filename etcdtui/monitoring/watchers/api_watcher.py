@@ -1,4 +1,4 @@
-"""Polls the Kubernetes API: whether it answers, and every ten seconds its facts. It is optional."""
+"""Polls the optional Kubernetes API to see whether it responds, and reads its facts every ten seconds."""
 
 from __future__ import annotations
 
@@ -19,14 +19,19 @@ if TYPE_CHECKING:
     from etcdtui.remote.kubernetes.api import Api
 
 FACTS_EVERY = 10.0  # seconds
-PROBE = 3.0  # seconds; a busy server needs more than one
-CACHED = (("resourceVersion", "0"),)  # from the API server's memory, which needs no answer of etcd
-FIRST_PAUSE, LONGEST_PAUSE = 5.0, 120.0  # seconds between two logins; doubled after each failure
+PROBE = 3.0  # seconds; a busy server takes longer than one
+# Served from the API server's cache, so it does not depend on etcd.
+CACHED = (("resourceVersion", "0"),)
+# The delay between two logins doubles after each failure.
+FIRST_PAUSE, LONGEST_PAUSE = 5.0, 120.0
 
 
 class ApiWatcher(Watcher):
-    """``on_nodes`` receives the control plane nodes, at the start before any other request: they may be the
-    only way to etcd. ``on_answer`` is called after every complete result."""
+    """Polls the Kubernetes API.
+
+    ``on_nodes`` receives the control plane nodes. At startup they are fetched before anything else, because
+    they may be the only route to etcd. ``on_response`` is called after every complete result.
+    """
 
     period = 1.5
 
@@ -66,10 +71,10 @@ class ApiWatcher(Watcher):
         self._login_pause = FIRST_PAUSE
 
     def _log_in(self, api: Api, refused: EtcdTuiError | None = None) -> None:
-        """Load the credentials again; with growing pauses while that fails, unless requested or the file
-        changed.
+        """Reload the credentials, backing off while that keeps failing.
 
-        During a pause it raises ``refused``, or the last error.
+        During the backoff, this raises ``auth_error`` or the last error, unless a poll was requested or the
+        kubeconfig has changed.
         """
         problem = refused or self._login_problem
         if problem and not (self.poked or api.changed) and time.monotonic() < self._login_due:
@@ -86,7 +91,7 @@ class ApiWatcher(Watcher):
 
     def _ask(self, api: Api) -> None:
         if time.monotonic() < self._due and self._well and not self.poked:
-            # The cheapest request is enough to see that it answers.
+            # The cheapest request is enough to see that the API responds.
             api.get("/version", timeout=(PROBE, PROBE))
             return
         self._well = False
@@ -94,7 +99,7 @@ class ApiWatcher(Watcher):
             with suppress(Forbidden, NotFound):
                 self._on_nodes(parse_nodes(api.get_list(NODES, CACHED)))
             self._named = True
-        from etcdtui.openshift.csrs import pending_count  # the first frame needs none
+        from etcdtui.openshift.csrs import pending_count  # imported late to speed up startup
 
         facts = collect(api.get_list, api.get)
         pending = pending_count(api.get_list, facts, self.state.clock())

@@ -1,7 +1,7 @@
-"""Polls backup locations: this machine (every 5 s), each store (every 5 min), and manifests on hosts.
+"""Polls the backup locations: this machine every 5 s, each store every 5 min, and the manifests on hosts.
 
-A failure is a state of the location's reading. A manifest is read once; its name, size and time are the cache
-key.
+A failure is recorded in the location's reading. Each manifest is read only once, and cached by its name, size
+and modification time.
 """
 
 from __future__ import annotations
@@ -43,12 +43,12 @@ from etcdtui.stores.base import Store, StoreFault
 
 SHOW_EVERY = 2.0  # seconds between updates of the view while manifests are being read
 READ_TIMEOUT = 12.0  # seconds for one batch of manifests from a host
-AGAIN = 30.0  # seconds until a store that failed, or has unreadable manifests, is polled again
+AGAIN = 30.0  # Seconds until a store is polled again if it failed or has unreadable manifests.
 OpenStore = Callable[[], "Store"]
 
 
 class LocationWatcher(Watcher):
-    """Base class: one location, where results and errors are recorded."""
+    """The base class for watchers of one backup location."""
 
     def __init__(self, place: Location, state: ClusterState) -> None:
         super().__init__(f"backups in {place.label}", state)
@@ -60,9 +60,11 @@ class LocationWatcher(Watcher):
 
 
 class LocalBackupsWatcher(LocationWatcher):
-    """The cluster's folder on this machine, one folder for each backup. If missing: no backups.
+    """Watches the cluster's directory on this machine, which has one subdirectory per backup.
 
-    Of the ``former`` folders, which other clusters may have used too, only what is known to be of this one.
+    A missing directory means that there are no backups. Other clusters may have used the
+    ``former_directories`` too, so backups in them are included only if they are known to belong to this
+    cluster.
     """
 
     period = 5.0
@@ -73,7 +75,7 @@ class LocalBackupsWatcher(LocationWatcher):
         super().__init__(replace(HERE, on_host=on_host), state)
         self._folder = folder
         self._former = former
-        # folder -> its mtime in ns, its backups
+        # directory -> (mtime in ns, backups)
         self._known: dict[Path, tuple[int, tuple[BackupCopy, ...]]] = {}
 
     def round(self) -> None:
@@ -83,12 +85,11 @@ class LocalBackupsWatcher(LocationWatcher):
             found = self._list_backups(self._folder, known, now)
         except OSError as exc:
             raise EtcdTuiError(
-                f"The backups on this machine, in {exc.filename or self._folder}, cannot be listed: "
-                f"{exc.strerror or exc}.",
-                "Repair the folder, or name another one in clusters.toml.",
+                f"Cannot list the local backups in {exc.filename or self._folder}: {exc.strerror or exc}.",
+                "Fix the directory, or set another one in clusters.toml.",
             ) from exc
         for former in self._former:
-            with suppress(OSError):  # it must not hide the cluster's own folder
+            with suppress(OSError):  # an error here must not hide the cluster's own directory
                 found |= self._list_backups(former, known, now)
         self._known = found
         cluster = identity_of(self.state.view())
@@ -107,7 +108,7 @@ class LocalBackupsWatcher(LocationWatcher):
         return {folder: self._looked(folder, at, known.get(folder), now) for folder, at in folders.items()}
 
     def _folders(self, parent: Path) -> dict[Path, int]:
-        """Backup folders with their mtime, ns."""
+        """Return the backup directories in ``parent``, each with its mtime in nanoseconds."""
         try:
             with os.scandir(parent) as entries:
                 return {
@@ -128,7 +129,7 @@ class LocalBackupsWatcher(LocationWatcher):
 
 
 def list_folder(place: Location, folder: Path, now: float) -> tuple[BackupCopy, ...]:
-    """The backups in one local folder. Raises OSError."""
+    """Return the backups in one local directory. Raises OSError."""
     files = []
     try:
         with os.scandir(folder) as entries:
@@ -146,7 +147,7 @@ def list_folder(place: Location, folder: Path, now: float) -> tuple[BackupCopy, 
 
 
 class StoreWatcher(LocationWatcher):
-    """The objects of one cluster in one store. ``open_store`` gives a connection of its own."""
+    """Watches one cluster's objects in one store. ``open_store`` opens a dedicated connection."""
 
     period = 300.0
 
@@ -156,7 +157,7 @@ class StoreWatcher(LocationWatcher):
         self._open = open_store
         self._store: Store | None = None
         self._read: dict[FoundFile, ManifestReading] = {}
-        self._again: set[FoundFile] = set()  # manifests that could not be read in the last round
+        self._again: set[FoundFile] = set()  # manifests that could not be read in the last poll
 
     def round(self) -> None:
         if self._store is None:
@@ -181,7 +182,8 @@ class StoreWatcher(LocationWatcher):
                 )
             except NotFound:
                 files.remove(file)
-            except (StoreFault, Forbidden, UnexpectedOutput) as error:  # concerns this manifest alone
+            # affects only this manifest
+            except (StoreFault, Forbidden, UnexpectedOutput) as error:
                 self._read[file] = ManifestReading(trouble=error.message)
                 self._again.add(file)
         self._show(files)
@@ -203,7 +205,7 @@ class StoreWatcher(LocationWatcher):
 
 
 class HostManifestsWatcher(Watcher):
-    """Reads the manifests found in the hosts' file lists, which are part of the hosts' facts."""
+    """Reads the manifests that appear in the file listings of the hosts' facts."""
 
     period = 2.0
 
@@ -214,8 +216,8 @@ class HostManifestsWatcher(Watcher):
         self._runner = runner
         self._layout_of = layout_of
         self._read: dict[str, dict[FoundFile, ManifestReading]] = defaultdict(dict)
-        self._tried: dict[str, float | None] = {}  # host -> time of the list after which it was last tried
-        self._shown: dict[str, tuple[FoundFile, ...]] = {}  # host -> the list that was last shown
+        self._tried: dict[str, float | None] = {}  # by host
+        self._shown: dict[str, tuple[FoundFile, ...]] = {}  # by host
 
     def round(self) -> None:
         for host in self.state.view().hosts:
@@ -236,10 +238,10 @@ class HostManifestsWatcher(Watcher):
             self._show(host.name, facts)
 
     def failed(self, error: EtcdTuiError) -> None:
-        """A new list triggers the next try; an unreachable host is reported elsewhere."""
+        """Do nothing. The next listing triggers a retry, and an unreachable host is reported elsewhere."""
 
     def _ask(self, host: str, files: Sequence[FoundFile]) -> bool:
-        """Returns False, with the problem recorded, when the host could not be read."""
+        """Read manifests from a host. If that fails, record the problem and return False."""
         place, layout = Location(LocationKind.HOST, host), self._layout_of(host)
         for start in range(0, len(files), AT_ONCE):
             some = files[start : start + AT_ONCE]
@@ -248,7 +250,7 @@ class HostManifestsWatcher(Watcher):
                 done = self._runner(host).run(argv, timeout=READ_TIMEOUT)
                 if not done.ok:
                     raise CommandFailed(
-                        f"{host}: the manifests of its backups cannot be read: {done.reason}.",
+                        f"Cannot read the backup manifests on {host}: {done.reason}.",
                         argv=argv,
                         status=done.status,
                     )
@@ -262,16 +264,19 @@ class HostManifestsWatcher(Watcher):
         return True
 
     def _show(self, host: str, facts: HostFacts) -> None:
-        """Record only backups that have a manifest: the others are known from the list."""
+        """Record the host's backups that have a manifest. The others are known from the file listing."""
         place, read = Location(LocationKind.HOST, host), self._read[host]
-        now = self.state.clock() + facts.clock.ahead  # in the host's own clock, as its files are dated
+        now = self.state.clock() + facts.clock.ahead  # the host's clock, which dates its files
         sets = sets_in(place, facts.backups, read, now) if read else ()
         with_manifest = tuple(p for p in sets if p.manifest is not None or p.trouble)
         self.state.place_found(place, with_manifest)
 
 
 class Places:
-    """The watchers of all backup locations: ``near`` ones start at once, ``stores`` may start slowly."""
+    """The watchers of all backup locations.
+
+    ``fast_watchers`` start immediately, whereas ``store_watchers`` may be slow to start.
+    """
 
     def __init__(
         self,
@@ -291,7 +296,9 @@ class Places:
         )
 
     def identify_again(self) -> None:
-        """The members have changed, which show whose the backups in former folders are."""
+        """Poll the former directories again after the members changed, as they determine whose the backups
+        there are.
+        """
         if self._former:
             self._local.poke()
 
@@ -306,7 +313,10 @@ class Places:
 
 
 def _unchanged(placed: BackupCopy) -> bool:
-    """Complete, and size and mtime unchanged: truncating a file does not touch the folder's mtime."""
+    """Return whether the copy is complete and its files have the same size and mtime as before.
+
+    The files themselves are checked because truncating one does not change the directory's mtime.
+    """
     if not placed.complete:
         return False
     for file in placed.set.files:
@@ -329,7 +339,7 @@ def _read_manifest(path: Path) -> ManifestReading:
 
 
 def _object(store: Store, name: str) -> bytes:
-    """The first bytes of an object, slightly more than a manifest may have. Raises as the store does."""
+    """Read an object, stopping just past the size limit for manifests. Raises the store's errors."""
     found = bytearray()
     with store.read_back(name) as blocks:
         for block in blocks:

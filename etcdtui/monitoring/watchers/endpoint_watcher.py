@@ -1,7 +1,7 @@
-"""Polls one endpoint: each second a few pipelined requests through an open pipe.
+"""Polls one endpoint every second, with a few pipelined requests over an open pipe.
 
-etcd answers one connection in order, so the member's own data come first and the read that needs the quorum
-last: a lost quorum hides nothing.
+etcd answers the requests on a connection in order. The member's own data is therefore requested first and the
+quorum read last, so that a lost quorum hides nothing.
 """
 
 from __future__ import annotations
@@ -29,24 +29,24 @@ from etcdtui.monitoring.watchers.member_metrics import MemberMetrics
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
-PATIENCE = 1.0  # seconds without an answer after which a member counts as silent
-SLOWEST = 3.0  # the same for one whose last answers came late: it is slow, not silent
-GIVE_UP = 8.0  # seconds of silence after which a new pipe is opened
-INDEXES = 4  # raft indexes that are kept, to distinguish lag from load
+PATIENCE = 1.0  # Seconds without a response after which a member counts as unresponsive.
+SLOWEST = 3.0  # The same for a member that has recently responded late, and so is merely slow.
+GIVE_UP = 8.0  # without a response for this long, a new pipe is opened
+INDEXES = 4  # kept to distinguish lag from load
 MEMBERS_EVERY = 3.0  # seconds
-GATEWAY_AGAIN = 60.0  # seconds of polling by etcdctl before the gateway is tried again
-SHORTEST = 0.0001  # seconds: no latency is shown as zero
+GATEWAY_AGAIN = 60.0  # Seconds of polling with etcdctl before the gateway is tried again.
+SHORTEST = 0.0001  # so that no latency is shown as zero
 
 Told = Callable[[MemberList, bool], None]
-"""Receives every member list, and whether the reporting member has a leader."""
+"""A callback that receives every member list, and whether the reporting member has a leader."""
 
 
 class HostSilent(EtcdTuiError):
-    """The query host failed; the state of the member itself is unknown."""
+    """The query host failed, so the state of the member itself is unknown."""
 
 
 class EndpointWatcher(Watcher):
-    """One client URL. ``alive(host)`` checks at once whether the query host answers."""
+    """Polls one client URL. ``is_host_responding`` checks on the spot whether the query host responds."""
 
     period = 1.0
 
@@ -65,9 +65,9 @@ class EndpointWatcher(Watcher):
         self._told = told
         self._alive = alive
         self._pipe: GatewayPipe | None = None
-        self._late: LateRead | None = None  # a linearizable read that is still unanswered
+        self._late: LateRead | None = None  # a quorum read that is still pending
         self._turn = -1
-        self._host = ""  # the query host of the present round
+        self._host = ""  # the query host of the current poll
         self._patience = PATIENCE
         self._silent_since: float | None = None
         self._leader = True
@@ -75,11 +75,11 @@ class EndpointWatcher(Watcher):
         self._metrics = MemberMetrics(url, state, memory)
         self._next_members = 0.0
         self._port = 0  # port of the open pipe
-        self._without: tuple[int, ...] = ()  # ports without a reachable gateway
-        self._again = 0.0  # monotonic time of their next try
+        self._without: tuple[int, ...] = ()
+        self._again = 0.0  # monotonic
 
     def turn(self) -> None:
-        """Close the old pipe at once, because the query host changed."""
+        """Close the old pipe immediately and poll again, because the query host has changed."""
         self.release()
         self.poke()
 
@@ -95,8 +95,8 @@ class EndpointWatcher(Watcher):
                     return
                 if not query_host.access.can_etcdctl:
                     raise HostSilent(
-                        f"{query_host.host} cannot ask {self.url}: no HTTP port answers, and it has no "
-                        "etcdctl.",
+                        f"{query_host.host} cannot query {self.url}: no HTTP port responds, "
+                        "and the host has no etcdctl.",
                         "Open etcd's HTTP port between the control plane nodes.",
                     )
         except TimedOut:
@@ -111,13 +111,13 @@ class EndpointWatcher(Watcher):
         self._ask_etcdctl(query_host)
 
     def _blame(self, query_host: QueryHost) -> None:
-        """Raise HostSilent if the query host failed, not the member."""
+        """Raise QueryHostFailed if it was the query host that failed, and not the member."""
         if not (self._alive(query_host.host) and self._still_chosen()):
-            raise HostSilent(f"{query_host.host} fell silent while {self.url} was asked through it.")
+            raise HostSilent(f"{query_host.host} stopped responding while querying {self.url}.")
 
     def failed(self, error: EtcdTuiError) -> None:
         if self._another_chosen():
-            return  # the new query host is used at once
+            return  # the new query host is about to be used
         problem = problem_of(error)
         if isinstance(error, HostSilent) or not self._still_chosen():
             problem = Problem(Fault.NOT_ASKED, problem.message, problem.hint)
@@ -131,7 +131,7 @@ class EndpointWatcher(Watcher):
                 reads=endpoint.reads.failed(problem, now),
             )
             if problem.fault is Fault.NOT_ASKED and not endpoint.linearizable.samples:
-                return changed  # it was never queried, so this is no gap
+                return changed  # it was never queried, so there is no gap to record
             return replace(
                 changed,
                 linearizable=endpoint.linearizable.then(None),
@@ -147,10 +147,10 @@ class EndpointWatcher(Watcher):
             if one is not None:
                 one.close()
 
-    # by the gateway
+    # polling via the gateway
 
     def _ask_gateway(self, query_host: QueryHost) -> bool:
-        """Query over the open connection, else over a new one. False if etcdctl is needed."""
+        """Poll over the open connection, or else over a new one. Return False if etcdctl is needed."""
         pipe = self._pipe
         if pipe is not None and (pipe.usable or pipe.outstanding):
             try:
@@ -162,7 +162,7 @@ class EndpointWatcher(Watcher):
             except TimedOut:
                 raise
             except (NoGateway, Unreachable):
-                # A closed connection gives no cause: query again to get it.
+                # A closed connection does not reveal the cause, so connect again to find it.
                 if not self._still_chosen():
                     raise
         ports = gateway_ports(self.url, self._selector.http_port(self.url))
@@ -174,10 +174,10 @@ class EndpointWatcher(Watcher):
         return False
 
     def _answers(self, query_host: QueryHost, port: int) -> bool:
-        """Query over a new connection to ``port``. False if there is no gateway, which says nothing about
-        etcd.
+        """Poll over a new connection to ``port``. Return False if there is no gateway on it.
 
-        The same holds for a port for HTTP alone that refuses or is silent: another release, or a firewall.
+        That says nothing about etcd. The same goes for an HTTP-only port that refuses the connection or times
+        out, which may be due to another release or a firewall.
         """
         self._drop()
         pipe = self._pipe = self._open(query_host, port)
@@ -202,7 +202,7 @@ class EndpointWatcher(Watcher):
 
     def _exchange(self, pipe: GatewayPipe, query_host: QueryHost) -> None:
         if not pipe.warm:
-            # The first answer includes the TLS handshake, so it is no latency.
+            # The first response includes the TLS handshake, so it is not timed.
             for _ in pipe.ask([gateway.version()], self._patience):
                 pass
         now = time.monotonic()
@@ -217,11 +217,14 @@ class EndpointWatcher(Watcher):
         times: dict[int, float] = {}
         listed: MemberList | None = None
         own: Problem | None = None
-        first = [gateway.unknown_page()] if self._metrics.in_doubt else []  # it needs no disk
+        # This request needs no disk
+        first = [gateway.unknown_page()] if self._metrics.in_doubt else []
         try:
             for answer in pipe.ask([*first, *requests], self._patience):
-                if (index := answer.index - len(first)) < 0:
-                    self._metrics.note_diskless(answer.seconds - (self.state.way_to(query_host.host) or 0.0))
+                index = answer.index - len(first)
+                if index < 0:
+                    round_trip = self.state.way_to(query_host.host) or 0.0
+                    self._metrics.note_diskless(answer.seconds - round_trip)
                     continue
                 times[index] = answer.seconds
                 try:
@@ -247,7 +250,7 @@ class EndpointWatcher(Watcher):
             self._next_members = now + MEMBERS_EVERY
             self._told(listed, self._leader)
         last = len(requests) - 1
-        # Answers come in order: the quorum's share is the time after the previous answer.
+        # Responses arrive in order, so the quorum's share is the time since the previous response.
         on_top = times[last] - times[last - 1] if ask_quorum and last in times else None
         if on_top is not None:
             self._took(times[last])
@@ -276,7 +279,9 @@ class EndpointWatcher(Watcher):
     ) -> None:
         way = self.state.way_to(query_host.host) or 0.0
         serializable = None if own is None else max(SHORTEST, own - way)
-        linearizable = None if on_top is None or refused or serializable is None else serializable + on_top
+        linearizable: float | None = None
+        if on_top is not None and not refused and serializable is not None:
+            linearizable = serializable + on_top
         now = self.state.clock()
         self._metrics.note_read(serializable)
 
@@ -287,9 +292,10 @@ class EndpointWatcher(Watcher):
             elif refused is not None:
                 reads = reads.failed(refused, now)
             elif not self._leader:
-                reads = reads.failed(Problem(Fault.NO_LEADER, "No leader: no read can be confirmed."), now)
+                no_leader = Problem(Fault.NO_LEADER, "No leader, so quorum reads are not possible.")
+                reads = reads.failed(no_leader, now)
             elif self._owed:
-                late = f"No read was confirmed by the quorum within {self._patience:.2g} s."
+                late = f"No quorum read completed within {self._patience:.2g} s."
                 reads = reads.failed(Problem(Fault.NO_QUORUM_READ, late), now)
             return replace(
                 endpoint,
@@ -300,7 +306,7 @@ class EndpointWatcher(Watcher):
 
         self.state.endpoint(self.url, change)
 
-    # late answers
+    # late responses
 
     @property
     def _owed(self) -> bool:
@@ -308,13 +314,14 @@ class EndpointWatcher(Watcher):
         return late is not None and not late.over
 
     def _quorum_is_late(self, pipe: GatewayPipe, host: str) -> None:
-        """Leave the pipe to the late read and query the member over a new one."""
+        """Leave the pipe to a LateRead, so that the next poll uses a new one."""
 
         def told(late: LateRead, seconds: float) -> None:
             self._took(seconds)
-            way, now = self.state.way_to(host) or 0.0, self.state.clock()
+            way = self.state.way_to(host) or 0.0
+            now = self.state.clock()
             times = ReadTimes(max(SHORTEST, seconds - way), None, way)
-            # It ends under the state's lock, so that no later read is overwritten.
+            # Finish it under the state's lock, so that it cannot overwrite a later read.
             self.state.endpoint(
                 self.url, lambda e: replace(e, reads=e.reads.good(times, now)) if late.end() else e
             )
@@ -322,7 +329,9 @@ class EndpointWatcher(Watcher):
         self._pipe, self._late = None, LateRead(pipe, told)
 
     def _wait_for_late_member(self, pipe: GatewayPipe) -> None:
-        """Discard overdue answers, but wait longer for the next ones: the member is slow, not silent."""
+        """Discard overdue responses, and allow more time for the next ones, because the member is merely
+        slow.
+        """
         try:
             for answer in pipe.more(PATIENCE):
                 self._took(answer.seconds)
@@ -335,11 +344,11 @@ class EndpointWatcher(Watcher):
         self.poke()
 
     def _took(self, seconds: float) -> None:
-        """Adapt the patience to the time of the last answers."""
+        """Adapt the timeout to how long the latest response took."""
         self._patience = min(SLOWEST, max(PATIENCE, 2 * seconds))
 
     def _still_chosen(self) -> bool:
-        """Whether the query host is still the one that was used."""
+        """Return whether the query host of this poll is still the selected one."""
         try:
             return self._selector.chosen().turn == self._turn
         except EtcdTuiError:
@@ -356,14 +365,14 @@ class EndpointWatcher(Watcher):
         if pipe is not None:
             pipe.close()
 
-    # by etcdctl
+    # polling via etcdctl
 
     def _ask_etcdctl(self, query_host: QueryHost) -> None:
         self.period = 5.0
         try:
             answers = ask_etcdctl(query_host, self.url)
         except EtcdTuiError:
-            self._without = ()  # the member may return with another release
+            self._without = ()  # the member may come back with another release
             raise
         if answers.members is not None:
             self._told(answers.members, answers.status.leader_id != 0)
@@ -380,7 +389,7 @@ class EndpointWatcher(Watcher):
                 reads=e.reads.good(ReadTimes(answers.took, None), now)
                 if answers.problem is None
                 else e.reads.failed(answers.problem, now),
-                # Latencies of the pipe are outdated, and etcdctl's times are not comparable with them.
+                # The pipe's latencies are outdated, and etcdctl's times are not comparable with them.
                 linearizable=LatencySeries(),
                 serializable=LatencySeries(),
             ),

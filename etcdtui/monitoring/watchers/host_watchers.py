@@ -1,5 +1,8 @@
-"""Polls one host: whether it answers (every second), how etcd is queried from it, and its state (every 15 s
-the parts that change, all of it after a change or on request)."""
+"""Polls one host for whether it responds, how it can query etcd, and its state.
+
+The host is pinged every second. The parts of its state that change are read every 15 s, and the whole state
+after a change or on request.
+"""
 
 from __future__ import annotations
 
@@ -32,15 +35,18 @@ from etcdtui.openshift.host.host_output import (
 from etcdtui.openshift.host.host_scripts import access_script, look_script
 from etcdtui.openshift.paths import Layout
 
-PATIENCE = 1.2  # seconds for the echo before a host counts as unreachable, unless its last one was slow
-CONNECT = 8.0  # seconds for a new connection to be made
+PATIENCE = 1.2  # Seconds until a host counts as unreachable, unless its last ping was slow.
+CONNECT = 8.0  # seconds
 ACCESS_TIMEOUT = 6.0
 LOOK_TIMEOUT = 12.0
-RELOOK = 300.0  # seconds until the access to etcd and the host's whole state are read again
+# Seconds until the etcd access details and the host's whole state are read again.
+RELOOK = 300.0
 
 
 class LinkWatcher(Watcher):
-    """Round trip of one byte each second: proves that the host answers, and measures the latency."""
+    """Sends one byte to the host and back every second, to verify that it responds and to measure the
+    latency.
+    """
 
     period = 1.0
 
@@ -57,8 +63,8 @@ class LinkWatcher(Watcher):
         self._on_back = on_back
         self._on_key = on_key
         self._well = False
-        self._patience = CONNECT  # the first round trip includes the connection set-up
-        self._shown: tuple[Reach, bool] | None = None  # the access path in the view
+        self._patience = CONNECT  # the first round trip includes connection setup
+        self._shown: tuple[Reach, bool] | None = None  # as last written to the view
         self._asking: Layout | None = None
         self._host = host
         self._way = way
@@ -79,13 +85,15 @@ class LinkWatcher(Watcher):
     def failed(self, error: EtcdTuiError) -> None:
         self._well, self._patience = False, CONNECT
         self._selector.unable(self._host.name)
-        if key := error if isinstance(error, HostKeyUnknown) else self._way.unknown_key:
+        key = error if isinstance(error, HostKeyUnknown) else self._way.unknown_key
+        if key:
             self._on_key(self._host.name, key)
         self._show(self._way.reach, awaits_ssh=False)
         self.state.host_silent(self._host.name, problem_of(error))
 
     def _show(self, reach: Reach, awaits_ssh: bool) -> None:
-        if (reach, awaits_ssh) != self._shown:  # a debug pod was made or removed, or the way changed
+        # A debug pod was created or deleted, or the access method changed.
+        if (reach, awaits_ssh) != self._shown:
             self._shown = reach, awaits_ssh
             self.state.host(self._host.name, lambda h: replace(h, reach=reach, awaits_ssh=awaits_ssh))
 
@@ -94,7 +102,7 @@ class LinkWatcher(Watcher):
 
 
 class HostWatcher(Watcher):
-    """The state of the host, and how etcd is queried from it."""
+    """Reads the state of the host, and how it can query etcd."""
 
     period = 15.0
 
@@ -123,14 +131,16 @@ class HostWatcher(Watcher):
         self._looked_in = way.looking
 
     def round(self) -> None:
-        self._way.chosen.wait(CONNECT)  # else a closed SSH port would count as the host's answer
+        # Otherwise a closed SSH port would be taken for the host's response.
+        self._way.chosen.wait(CONNECT)
         reach = self._way.reach
         try:
             facts = self._facts()
         except EtcdTuiError:
             if self._way.reach is reach:
                 raise
-            facts = self._facts()  # a debug pod was made or removed meanwhile, which ended the command
+            # A debug pod was created or deleted in the meantime, which ended the command.
+            facts = self._facts()
         if facts.lock is not None and facts.lock.run:
             facts = replace(facts, lock=self._explain_lock(facts.lock))
         disk, history = facts.data_disk, Points()
@@ -139,27 +149,28 @@ class HostWatcher(Watcher):
 
         def learned(host: HostView) -> HostView:
             known = host.facts.value
-            # Unchanged files keep their tuple, a cache key by identity: backups are not joined again.
+            # An unchanged listing keeps its tuple, whose identity is a cache key, so nothing is regrouped.
             same = known is not None and known.backups == facts.backups
             kept = replace(facts, backups=known.backups) if known is not None and same else facts
-            # seen from a pod: keep the files known from the host itself
+            # When reading from the pod, keep the files that were listed on the host itself.
             if known is not None and not facts.whole:
                 kept = replace(facts, backups=known.backups, backup_directory=known.backup_directory)
             return replace(host, facts=host.facts.good(kept, self.state.clock()), disk_history=history)
 
         self.state.host(self._host.name, learned)
-        _ = self.state.view().known_backups  # joined in this thread, so that the screen finds it cached
+        # Fill the cache in this thread, so that the UI does not have to.
+        _ = self.state.view().known_backups
 
     def _facts(self) -> HostFacts:
         self._learn_access(self._way.asking)
-        looking = self._way.looking  # the access path may have changed since the last command
+        looking = self._way.looking  # the access method may have changed since the last command
         facts = self._glance(looking) or self._look(looking)
         return of_pod(facts) if is_exec(looking.sudo) else facts
 
     def _glance(self, layout: Layout) -> HostFacts | None:
-        """The last full result with its changing parts renewed; None when a full one is due."""
+        """Return the last full result with its changing parts updated, or None if a full read is due."""
         known = self._looked
-        elsewhere = layout != self._looked_in  # the transport changed
+        elsewhere = layout != self._looked_in
         if known is None or elsewhere or self.poked or time.monotonic() - self._looked_at > RELOOK:
             return None
         said, asked = self._ask(glance_script(layout, known))
@@ -181,7 +192,9 @@ class HostWatcher(Watcher):
         return completed.stdout, asked
 
     def _learn_access(self, layout: Layout) -> None:
-        """Read how etcd is queried from here: at first, every ``RELOOK`` seconds, and after every failure."""
+        """Read how this host can query etcd: at first, every ``FULL_READ_INTERVAL`` seconds, and after a
+        failure.
+        """
         if self._access is None or layout != self._asked or time.monotonic() - self._read > RELOOK:
             completed = self._way.run(access_script(layout), timeout=ACCESS_TIMEOUT)
             if not completed.ok:
@@ -195,7 +208,7 @@ class HostWatcher(Watcher):
             self._selector.able(self._host.name, self._way, self._access, layout.sudo)
         else:
             self._selector.unable(self._host.name)
-        if self.closed.is_set():  # merged with another host meanwhile
+        if self.closed.is_set():  # it was merged with another host in the meantime
             self._selector.unable(self._host.name)
 
     @staticmethod

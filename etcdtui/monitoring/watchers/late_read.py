@@ -10,16 +10,17 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd import gateway_api as gateway
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
-QUORUM_GIVES_UP = 9.0  # seconds; etcd itself ends an unconfirmed read after about 7
+QUORUM_GIVES_UP = 9.0  # seconds; etcd itself gives up on a read after about 7
 
 log = logging.getLogger(__name__)
 
 
 class LateRead:
-    """Takes over a pipe whose last answer is late, and closes it.
+    """Takes over a pipe whose last response is late, and eventually closes it.
 
-    ``told`` receives this object and the latency of a good answer, in seconds, from another thread; it calls
-    ``end``. A refused or unanswered read is dropped: the next one asks again.
+    If the read succeeds, ``on_response`` is called from another thread with this object and the latency in
+    seconds, and must call ``finish``. A read that is refused or never answered is dropped, since the next
+    poll tries again.
     """
 
     def __init__(self, pipe: GatewayPipe, told: Callable[[LateRead, float], None]) -> None:
@@ -29,17 +30,19 @@ class LateRead:
 
     @property
     def over(self) -> bool:
-        """Whether the wait has ended."""
         return self._over.is_set()
 
     def end(self) -> bool:
-        """End the wait because the answer came; False if it is over, and the answer no longer counts."""
+        """End the wait because the response has arrived.
+
+        Return False if the wait had already ended, in which case the response no longer counts.
+        """
         counts = not self.over
         self._over.set()
         return counts
 
     def close(self) -> None:
-        """Stop waiting. Safe from any thread, and twice."""
+        """Stop waiting. Safe to call from any thread, and more than once."""
         self._over.set()
         self._pipe.close()
 
@@ -50,7 +53,7 @@ class LateRead:
                 self._told(self, answer.seconds)
         except EtcdTuiError:
             pass
-        except Exception:  # a bug of ours must not end as a traceback on the screen
+        except Exception:  # our own bugs must not show up as a traceback on the screen
             log.exception("late read %s", self._pipe.endpoint)
         finally:
             self.close()

@@ -1,4 +1,4 @@
-"""The metrics of one member: when they are read, over which windows, and what is kept between runs."""
+"""Decides when to scrape one member's metrics, over which windows to evaluate them, and what to save."""
 
 from __future__ import annotations
 
@@ -19,13 +19,14 @@ from etcdtui.monitoring.saved_inventory import Memory
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
 EVERY = 10.0  # seconds between two scrapes
-FIRST = 5.0  # seconds in which every round scrapes: a single `status` cannot wait for the next one
-WINDOW = 30.0  # seconds; over a shorter time findings would come and go
+# For this long every poll scrapes, because a one-off `status` cannot wait for the next interval.
+FIRST = 5.0
+WINDOW = 30.0  # with a shorter window, findings would come and go
 PEERS_FROM, PEERS_WINDOW = 120.0, 300.0  # etcd probes its peers only every 30 s
 
 
 class MemberMetrics:
-    """Not thread-safe: it belongs to the watcher of ``url``."""
+    """Collects the metrics of one member. It is not thread-safe, and belongs to the watcher of ``url``."""
 
     def __init__(self, url: str, state: ClusterState, memory: Memory | None) -> None:
         self._url, self._state, self._memory = url, state, memory
@@ -38,7 +39,7 @@ class MemberMetrics:
 
     @property
     def in_doubt(self) -> bool:
-        """Whether the member seemed slow lately, so that its process is worth timing apart from its disk."""
+        """Whether the member has seemed slow recently, so requests that need no disk are worth timing."""
         return time.monotonic() < self._doubt_ends
 
     def note_read(self, seconds: float | None) -> None:
@@ -49,7 +50,7 @@ class MemberMetrics:
         self._state.endpoint(self._url, lambda e: replace(e, diskless=e.diskless.then(max(0.0, seconds))))
 
     def ask(self, pipe: GatewayPipe, patience: float) -> bool:
-        """Read the page. False if that failed, which does not make the member unhealthy."""
+        """Scrape the metrics. Return False on failure, which does not make the member unhealthy."""
         self._next = time.monotonic() + EVERY
         now = self._state.clock()
         try:
@@ -62,7 +63,7 @@ class MemberMetrics:
         return True
 
     def add(self, new: Scrape, now: float) -> None:
-        """Put the metrics up to this scrape into the state."""
+        """Compute the metrics up to this scrape, and write them to the state."""
         kept = [s for s in self._scrapes if new.taken - s.taken <= PEERS_WINDOW and not has_restarted(s, new)]
         self._scrapes = [*kept, new]
         oldest = kept[0] if kept else None
@@ -85,7 +86,7 @@ class MemberMetrics:
         )
 
     def _save(self, known: DiskMetrics, now: float) -> tuple[Points, Points]:
-        """Leader changes and database sizes, with those of earlier runs."""
+        """Save the leader changes and the database size, and return both histories across runs."""
         status = next((e.status.value for e in self._state.view().endpoints if e.url == self._url), None)
         if self._memory is None or status is None or known.leader_changes is None:
             return (), ()

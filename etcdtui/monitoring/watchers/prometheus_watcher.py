@@ -1,4 +1,6 @@
-"""Asks OpenShift's Prometheus for firing alerts and past figures. It is optional: nothing waits for it."""
+"""Queries OpenShift's Prometheus for firing alerts and past metrics. It is optional, and nothing waits for
+it.
+"""
 
 from __future__ import annotations
 
@@ -18,24 +20,25 @@ if TYPE_CHECKING:
     from etcdtui.remote.kubernetes.api import Api
     from etcdtui.remote.kubernetes.pod_runner import PodRunner
 
-EVERY = 30.0  # seconds between two questions for alerts
-SELDOM = 300.0  # the same where it is refused or missing: each attempt stands in the cluster's audit log
-SOON = 1.0  # the same while the API has not answered, which costs no request
+EVERY = 30.0  # seconds
+# Used if access is denied or Prometheus is missing, because each attempt appears in the cluster's audit log.
+SELDOM = 300.0
+SOON = 1.0  # Used until the API has responded. These polls send no request.
 
 
 class PrometheusWatcher(Watcher):
-    """Reads only the span that is looked at, and that again after two of its steps."""
+    """Polls Prometheus. It reads only the time span that is on display, and rereads it every two steps."""
 
     def __init__(self, config: ClusterConfig, state: ClusterState, api: Callable[[], Api]) -> None:
         super().__init__("prometheus", state)
         self._config, self._api = config, api
-        self._runners: list[PodRunner] = []  # the one that answered last comes first
+        self._runners: list[PodRunner] = []  # the one that responded last comes first
         self._recorded = Recorded()
         self._span = HOUR
-        self._asked: object = None  # span, period of time and members of the last question for figures
+        self._asked: object = None  # (span, time slot, members) of the last history query
 
     def look_back(self, seconds: float) -> None:
-        """0: nothing is looked at."""
+        """Set how many seconds of history to read, or 0 for none."""
         before, self._span = self._span, seconds and max(seconds, HOUR)
         if self._span not in (0, before):
             self.poke()
@@ -44,12 +47,12 @@ class PrometheusWatcher(Watcher):
         view = self.state.view()
         self.period = SELDOM
         if self._config.kubeconfig is None:
-            raise ConfigError("Prometheus is not asked without a kubeconfig.")
+            raise ConfigError("Prometheus is not queried without a kubeconfig.")
         if self._config.reach == "ssh":
-            raise ConfigError('Prometheus is not asked with reach = "ssh".')
+            raise ConfigError('Prometheus is not queried with reach = "ssh".')
         self.period = SOON
         if view.api.problem is not None:
-            raise Unreachable("Prometheus is asked through the API, which fails.")
+            raise Unreachable("Prometheus is queried through the API, which is failing.")
         if view.api.value is not None:
             self.period = EVERY
             self._read_alerts()
@@ -65,7 +68,7 @@ class PrometheusWatcher(Watcher):
             runner.close()
 
     def _read_alerts(self) -> None:
-        """From either replica."""
+        """Read the firing alerts from whichever replica responds."""
         from etcdtui.openshift.prometheus import CONTAINER, NAMESPACE, PODS, ask_alerts, parse_alerts
         from etcdtui.remote.kubernetes.exec import Container
         from etcdtui.remote.kubernetes.pod_runner import PodRunner
@@ -79,7 +82,7 @@ class PrometheusWatcher(Watcher):
                 alerts = parse_alerts(self._run(ask_alerts()))
             except Forbidden as exc:
                 self.period = SELDOM
-                raise Forbidden(f"Prometheus needs the right pods/exec in {NAMESPACE}.") from exc
+                raise Forbidden(f"Prometheus needs the pods/exec permission in {NAMESPACE}.") from exc
             except (Unreachable, UnexpectedOutput) as exc:
                 failures.append(exc)
                 self._runners = self._runners[::-1]
@@ -90,7 +93,7 @@ class PrometheusWatcher(Watcher):
             if not isinstance(failure, PodMissing):
                 raise failure
         self.period = SELDOM
-        raise PodMissing(f"No Prometheus runs in {NAMESPACE}.")
+        raise PodMissing(f"Prometheus is not running in {NAMESPACE}.")
 
     def _read_span(self, span: float) -> None:
         view, reading = self.state.view(), self._recorded.get_span(span)
@@ -113,7 +116,7 @@ class PrometheusWatcher(Watcher):
             found = prometheus.parse_figure(self._run(prometheus.ask_figure(figure, span, end)), span, by_id)
             series |= {(figure, name): one for name, one in found.items()}
         if not series:
-            raise UnexpectedOutput("Prometheus has no figures of etcd.")
+            raise UnexpectedOutput("Prometheus has no etcd metrics.")
         elections = prometheus.parse_elections(self._run(prometheus.ask_elections(span, end)))
         return History(series).add_events(elections)
 
@@ -123,7 +126,7 @@ class PrometheusWatcher(Watcher):
         runner = self._runners[0]
         done = runner.run(argv, timeout=TIMEOUT, limit=LIMIT)
         if not done.ok:
-            raise Unreachable(f"Prometheus in {runner.host} does not answer: {done.reason}.")
+            raise Unreachable(f"Prometheus in {runner.host} is not responding: {done.reason}.")
         return done.stdout
 
     def _publish(self, recorded: Recorded) -> None:

@@ -1,4 +1,6 @@
-"""Reads OpenShift's ClusterVersion from etcd while the API is down, to know whose a backup is."""
+"""Reads OpenShift's ClusterVersion from etcd while the API is down, to tell which cluster a backup belongs
+to.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +18,9 @@ PAUSE = 30.0  # seconds after a failure
 
 
 class StoredVersionWatcher(Watcher):
-    """Ends with the first answer, from the API or from etcd. ``on_told`` is called after etcd's."""
+    """Polls until the API or etcd has reported the version. ``on_version_read`` is called if etcd reported
+    it.
+    """
 
     period = 2.0
 
@@ -46,4 +50,4 @@ class StoredVersionWatcher(Watcher):
             self._on_told()
 
     def failed(self, error: EtcdTuiError) -> None:
-        """It is tried again later; until then the remembered version counts."""
+        """Do nothing. The query is retried later, and the saved version applies until then."""

@@ -1,4 +1,4 @@
-"""Base class of polling threads; ``poke()`` starts a round now, ``close()`` ends one under way."""
+"""The base class of the polling threads."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ log = logging.getLogger(__name__)
 
 
 class Watcher(ABC):
-    """One source. ``period`` is in seconds, from start to start of two rounds."""
+    """A thread that polls one source. ``period`` is the time in seconds between the starts of two polls."""
 
     period = 1.0
 
@@ -22,9 +22,10 @@ class Watcher(ABC):
         self.name = name
         self.state = state
         self.closed = threading.Event()
-        self.poked = False  # this round was requested, not due
+        self.poked = False  # whether the current poll was requested or scheduled
         self._poked = threading.Event()
-        self._starting = threading.Lock()  # a poke comes before or after the start of a round, not in between
+        # Ensures that a request comes either before or after the start of a poll, never during it.
+        self._starting = threading.Lock()
         self._thread = threading.Thread(target=self._loop, name=name, daemon=True)
 
     def start(self) -> None:
@@ -32,27 +33,27 @@ class Watcher(ABC):
         self._thread.start()
 
     def poke(self) -> float:
-        """Start the next round now; it begins after the returned monotonic time."""
+        """Request an immediate poll. It starts after the monotonic time that is returned."""
         with self._starting:
             self._poked.set()
             return time.monotonic()
 
     def close(self) -> None:
-        """End soon; ``release`` interrupts calls under way."""
+        """Stop polling. Calls in progress are interrupted by ``release``."""
         self.closed.set()
         self._poked.set()
         self.release()
 
     @abstractmethod
     def round(self) -> None:
-        """Query the source once. An EtcdTuiError is passed to ``failed``."""
+        """Query the source once. An EtcdTuiError is passed to ``record_error``."""
 
     @abstractmethod
     def failed(self, error: EtcdTuiError) -> None:
-        """Record the error in the place of the value."""
+        """Record the error instead of a value."""
 
     def release(self) -> None:  # noqa: B027 - most watchers hold nothing
-        """Close what a blocked round waits for. Called from another thread."""
+        """Close whatever a blocked poll is waiting for. This is called from another thread."""
 
     def _loop(self) -> None:
         due = time.monotonic()
@@ -74,14 +75,14 @@ class Watcher(ABC):
         self.release()
 
     def _attempt(self) -> EtcdTuiError | None:
-        """One round; returns its error. Not even a bug in etcdtui stops a watcher."""
+        """Poll once, and return the error, if any. Not even a bug in etcdtui stops a watcher."""
         try:
             self.round()
         except EtcdTuiError as error:
             return error
         except Exception as error:
             log.exception("watcher %s", self.name)
-            return EtcdTuiError(f"{self.name}: an error in etcdtui itself: {error!r}.")
+            return EtcdTuiError(f"{self.name}: bug in etcdtui: {error!r}.")
         return None
 
     def _record(self, error: EtcdTuiError) -> None:

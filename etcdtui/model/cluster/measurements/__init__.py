@@ -1,1 +1,1 @@
-"""Figures of the members over time: latency, load, growth, and what Prometheus has recorded."""
+"""Member metrics over time: latency, load, growth, and what Prometheus has recorded."""

@@ -1,4 +1,4 @@
-"""Names, units and limits of the figures, for the graphs and the incident report. Pure."""
+"""Titles, units and thresholds of the metrics, for the graphs and the incident report."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ TITLES = {
     Figure.FSYNC: "WAL fsync p99, ms",
     Figure.COMMIT: "Commit p99, ms",
     Figure.PEER: "Round trip from peers p99, ms",
-    Figure.REQUESTS: "Requests a second",
+    Figure.REQUESTS: "Requests per second",
     Figure.DATABASE: "Database size",
 }
 LATENCY_LIMITS: dict[Figure, tuple[Limit, ...]] = {
@@ -33,7 +33,11 @@ LATENCY_LIMITS: dict[Figure, tuple[Limit, ...]] = {
 
 
 def find_limits(figure: Figure, health: ClusterHealth) -> tuple[Limit, ...]:
-    """Lowest first. Of different quotas the smallest counts: it stops the writes of all."""
+    """Return the metric's thresholds, lowest first.
+
+    If the members have different quotas, the smallest applies, because exceeding it blocks writes on all of
+    them.
+    """
     quotas = [row.quota for row in health.members if row.quota]
     if figure is Figure.DATABASE and quotas:
         return (("quota", min(quotas)),)
@@ -41,7 +45,7 @@ def find_limits(figure: Figure, health: ClusterHealth) -> tuple[Limit, ...]:
 
 
 def format_value(figure: Figure, value: float | None) -> str:
-    """In the unit of the figure's title."""
+    """Format a value in the unit that the metric's title states."""
     if value is None:
         return "–"
     if value == FAILED:

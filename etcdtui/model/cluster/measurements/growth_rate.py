@@ -1,4 +1,4 @@
-"""Growth rate from a series of sizes. Pure."""
+"""Computes a growth rate from a series of sizes."""
 
 from __future__ import annotations
 
@@ -6,19 +6,20 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 
-SHRUNK = 0.9  # below this share of the previous size data was deleted: growth is measured from there
+# A drop below this fraction of the previous size means that data was deleted. Growth is measured from there.
+SHRUNK = 0.9
 
 
 @dataclass(frozen=True, slots=True)
 class GrowthRate:
-    """Growth in bytes a second, at least 0, and the seconds over which it was measured."""
+    """A growth rate in bytes per second (never negative), and the seconds over which it was measured."""
 
     rate: float = 0.0
     seconds: float = 0.0
 
 
 def growing(points: Sequence[tuple[float, int]]) -> GrowthRate:
-    """Growth since the last deletion. ``points``: pairs of epoch seconds and bytes, oldest first."""
+    """Return the growth rate since the last deletion. ``points`` are (epoch seconds, bytes), oldest first."""
     since = 0
     for place, (before, after) in enumerate(pairwise(points), 1):
         if after[1] < before[1] * SHRUNK:

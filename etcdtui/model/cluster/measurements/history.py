@@ -1,6 +1,6 @@
-"""Figures of the members over time, and what happened meanwhile. Pure, and bounded.
+"""A bounded history of member metrics, and of the events that happened during it.
 
-A series is a name with points and a step, as a range query of Prometheus gives it.
+A series has a name, points and a step, like the result of a Prometheus range query.
 """
 
 from __future__ import annotations
@@ -11,17 +11,20 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from math import inf
 
-KEPT = 3600.0  # seconds
+KEPT = 3600.0
 MOST_EVENTS = 100
-MISSED = 3.5  # steps without a point, after which the figure is not known
-LATE = 90.0  # seconds by which Prometheus may date an election later than it was
-FAILED = inf  # the value of a read that got no answer: worse than any other
+MISSED = 3.5  # after this many steps without a point, the value is unknown
+LATE = 90.0  # Prometheus may date an election this much later than it happened.
+FAILED = inf  # the value of a read that got no response; worse than any other
 
 Point = tuple[float, float]  # epoch seconds, value
 
 
 class Figure(StrEnum):
-    """In seconds; requests by the second, the database in bytes."""
+    """A metric that can be graphed.
+
+    Latencies are in seconds, requests are per second, and the database size is in bytes.
+    """
 
     READ = "read"
     FSYNC = "fsync"
@@ -33,7 +36,7 @@ class Figure(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Series:
-    """One figure of one member: at most one point in ``step`` seconds, oldest first."""
+    """One metric of one member, with at most one point per ``step`` seconds, oldest first."""
 
     step: float
     points: tuple[Point, ...] = ()
@@ -45,7 +48,7 @@ class Series:
         return Series(self.step, self.points[: bisect_left(self.points, (at, inf))])
 
     def drop_covered(self, finer: Series | None) -> Series:
-        """Only the points of times of which ``finer`` knows nothing."""
+        """Return the series without the points for which ``finer`` has data."""
         known = finer.points if finer else ()
         if not known:
             return self
@@ -56,7 +59,7 @@ class Series:
         return Series(self.step, tuple(point for point in self.points if not is_covered(point[0])))
 
     def current(self, now: float) -> float | None:
-        """The last value, unless it is outdated."""
+        """Return the latest value, or None if it is outdated."""
         if self.points and now - self.points[-1][0] <= MISSED * self.step:
             return self.points[-1][1]
         return None
@@ -64,7 +67,9 @@ class Series:
 
 @dataclass(frozen=True, slots=True, order=True)
 class Event:
-    """An election with the name of its winner, or else the start of a procedure with its title."""
+    """A leader election or the start of a procedure. ``subject`` is the winner's name or the procedure's
+    title.
+    """
 
     at: float
     election: bool
@@ -73,7 +78,11 @@ class Event:
 
 @dataclass(frozen=True, slots=True)
 class History:
-    """``series``: by figure and member's label. ``terms``: the last raft term with a leader, by label."""
+    """The recorded metrics and events of a cluster.
+
+    ``series`` is keyed by metric and member label. ``terms`` maps each member label to the last raft term in
+    which that member had a leader.
+    """
 
     series: Mapping[tuple[Figure, str], Series] = field(default_factory=dict)
     events: tuple[Event, ...] = ()
@@ -84,18 +93,24 @@ class History:
         return min((one.points[0][0] for one in self.series.values()), default=None)
 
     def select(self, figure: Figure, since: float) -> dict[str, Series]:
-        """By member, for those that have points since then."""
+        """Return the metric's series from ``since`` on, for each member that has points."""
         found = {name: one.since(since) for (kind, name), one in self.series.items() if kind is figure}
         return {name: one for name, one in sorted(found.items()) if one.points}
 
     def add(self, figure: Figure, member: str, at: float, value: float) -> History:
-        """Within a step the worst value counts, so that no peak is lost; of a size the last."""
+        """Return the history with a sample added.
+
+        Within one step the worst value is kept, so that no peak is lost. For the database size the latest
+        value is kept.
+        """
         known = self.series.get((figure, member), Series(2.0 if figure is Figure.READ else 10.0))
-        # Points from the future are left by a clock that was set back.
+        # Drop points in the future, which are left behind when the clock is set back.
         points = known.points[bisect_left(known.points, (at - KEPT,)) : bisect_left(known.points, (at + 1,))]
         if points and points[-1][0] // known.step >= at // known.step:
             at, before = points[-1]
-            points, value = points[:-1], value if figure is Figure.DATABASE else max(value, before)
+            points = points[:-1]
+            if figure is not Figure.DATABASE:
+                value = max(value, before)
         living = {key: one for key, one in self.series.items() if one.points[-1][0] >= at - KEPT}
         return replace(self, series={**living, (figure, member): Series(known.step, (*points, (at, value)))})
 
@@ -103,7 +118,7 @@ class History:
         return replace(self, events=tuple(sorted((*self.events, *events))[-MOST_EVENTS:]))
 
     def join_events(self, recorded: History) -> tuple[Event, ...]:
-        """With the elections from Prometheus that were not seen here, oldest first."""
+        """Return the events together with the elections that only Prometheus recorded, oldest first."""
         seen = [event for event in self.events if event.election]
         unseen = (
             event
@@ -113,7 +128,10 @@ class History:
         return tuple(sorted((*self.events, *unseen)))
 
     def add_term(self, member: str, at: float, term: int, leader: str) -> History:
-        """A term that is new to all members is an election. It need not be higher: a restore resets it."""
+        """Record a member's raft term, and an election if the term is new to all members.
+
+        The new term need not be higher, because a restore resets it.
+        """
         if self.terms.get(member) == term:
             return self
         elected = member in self.terms and term not in self.terms.values()
@@ -122,7 +140,7 @@ class History:
 
 
 def find_peaks(points: Iterable[Point], seconds: float) -> list[Point]:
-    """The highest point in each period of so many seconds."""
+    """Return the highest point in each period of ``seconds``."""
     peaks: dict[float, Point] = {}
     for point in points:
         period = point[0] // seconds

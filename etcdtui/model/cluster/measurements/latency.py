@@ -1,4 +1,4 @@
-"""Latency of etcd: the history of an endpoint, and limits for its disk. All values in seconds."""
+"""The latency history of an endpoint, and latency thresholds for etcd. All values are in seconds."""
 
 from __future__ import annotations
 
@@ -6,21 +6,23 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from math import ceil
 
-KEPT = 120  # samples: two minutes at one a second
+KEPT = 120  # two minutes at one sample per second
 
 FSYNC_ADVICE, FSYNC_ALERT = 0.010, 0.5
 COMMIT_ADVICE, COMMIT_ALERT = 0.025, 0.5
 """Disk latency limits for etcd (p99): its hardware recommendation, and OpenShift's alerts (4.16 on)."""
-SLOW_FLUSH = 0.1  # median: a heartbeat of the leader, and ten times what etcd advises as p99
+# A median this high equals the leader's heartbeat interval, and is ten times the p99 that etcd recommends.
+SLOW_FLUSH = 0.1
 RTT_ADVICE, RTT_ALERT = 0.05, 0.15  # round trip between members (p99)
 
 
 @dataclass(frozen=True, slots=True)
 class ReadTimes:
-    """Response times of one member over a warm connection, without the round trip to the host.
+    """The response times of one member over a warm connection, excluding the round trip to the host.
 
-    ``linearizable`` reads need the quorum, ``serializable`` ones only the member: if only the first is slow,
-    the quorum is slow; if both are, the member is. ``way``: the round trip to the host.
+    ``linearizable`` reads need the quorum, whereas ``serializable`` reads need only the member. If only the
+    former are slow, the quorum is slow; if both are, the member is. ``round_trip`` is the round trip to the
+    host.
     """
 
     linearizable: float | None
@@ -30,7 +32,7 @@ class ReadTimes:
 
 @dataclass(frozen=True, slots=True)
 class LatencySeries:
-    """The last samples, oldest first; None for a failed read."""
+    """The most recent samples, oldest first. A failed read is None."""
 
     samples: tuple[float | None, ...] = ()
 
@@ -42,12 +44,14 @@ class LatencySeries:
         return self.samples[-1] if self.samples else None
 
     def percentile(self, share: float) -> float | None:
-        """Nearest-rank percentile of the successful samples, ``share`` from 0 to 1; None without any."""
+        """Return the nearest-rank percentile (``fraction`` is 0 to 1) of the successful reads, or None if
+        there are none.
+        """
         return percentile((s for s in self.samples if s is not None), share)
 
 
 def percentile(samples: Iterable[float], share: float) -> float | None:
-    """Nearest-rank percentile."""
+    """Return the nearest-rank percentile, or None if there are no samples."""
     ranked = sorted(samples)
     if not ranked:
         return None

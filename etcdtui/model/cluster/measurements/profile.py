@@ -1,6 +1,6 @@
-"""A profile: what all members, their hosts and the links between them did in the same few seconds.
+"""A profile records what all members, their hosts and the links between them did in the same few seconds.
 
-Rates are per second, shares from 0 to 1.
+Rates are per second, and fractions range from 0 to 1.
 """
 
 from __future__ import annotations
@@ -10,13 +10,13 @@ from dataclasses import dataclass
 from etcdtui.model.members import DiskMetrics
 from etcdtui.model.problems import Problem
 
-FRESH_PROFILE = 40.0  # seconds; a slow cluster is profiled more often than that
-PROFILE_SHARED = 2.0  # seconds after its end in which a profile counts as new
+FRESH_PROFILE = 40.0  # a slow cluster is profiled more often than this
+PROFILE_SHARED = 2.0  # a profile that finished this recently counts as new
 
 
 @dataclass(frozen=True, slots=True)
 class ProcessLoad:
-    """``owner``: its pod or unit. ``vital``: part of the platform. ``cpu`` in cores, the others in bytes."""
+    """The load of one process. ``owner`` is its pod or unit. ``cpu`` is in cores, and the rest in bytes."""
 
     pid: int
     name: str
@@ -33,7 +33,10 @@ class ProcessLoad:
 
 @dataclass(frozen=True, slots=True)
 class DeviceLoad:
-    """The block device of etcd's data. ``write_time``: mean seconds for a write, queue included."""
+    """The load on the block device that holds etcd's data.
+
+    ``write_time`` is the mean duration of a write in seconds, including the time in the queue.
+    """
 
     name: str
     written: float = 0.0
@@ -43,8 +46,12 @@ class DeviceLoad:
 
 @dataclass(frozen=True, slots=True)
 class EtcdLoad:
-    """etcd's process. Seconds that its threads ran, and waited for a CPU; ``throttled``: share of the
-    scheduler's periods in which it used up a quota; ``faults``: pages that it had to read from disk."""
+    """The load of the etcd process.
+
+    ``running`` and ``waiting`` are the seconds that its threads ran and waited for a CPU. ``throttled`` is
+    the fraction of scheduler periods in which it used up its CPU quota. ``faults`` counts the pages that it
+    had to read from disk.
+    """
 
     running: float = 0.0
     waiting: float = 0.0
@@ -55,7 +62,11 @@ class EtcdLoad:
 
 @dataclass(frozen=True, slots=True)
 class HostLoad:
-    """``etcd`` is None where processes cannot be seen, as from its pod. ``others``: the busiest beside it."""
+    """The load on a host.
+
+    ``etcd`` is None if processes are not visible, for example from inside the etcd pod. ``other_processes``
+    are the busiest processes apart from etcd.
+    """
 
     idle: float = 1.0
     steal: float = 0.0
@@ -67,13 +78,16 @@ class HostLoad:
 
 @dataclass(frozen=True, slots=True)
 class Resource:
-    """A kind of object, in one namespace or in all."""
+    """A kind of Kubernetes object, in one namespace or in all namespaces."""
 
     kind: str
     namespace: str = ""
 
     def covers(self, other: Resource) -> bool:
-        """The API server lists all of a kind from etcd for some requests of one namespace."""
+        """Return whether this scope includes ``other``.
+
+        For some requests in a single namespace, the API server lists all objects of that kind from etcd.
+        """
         return self.kind == other.kind and self.namespace in ("", other.namespace)
 
     def __str__(self) -> str:
@@ -82,7 +96,9 @@ class Resource:
 
 @dataclass(frozen=True, slots=True)
 class SlowRange:
-    """Reads of one resource that etcd logged as slow. ``objects`` and ``size``: of the largest answer."""
+    """The reads of one resource that etcd logged as slow. ``objects`` and ``size`` describe the largest
+    response.
+    """
 
     resource: Resource
     count: int
@@ -92,8 +108,11 @@ class SlowRange:
 
 @dataclass(frozen=True, slots=True)
 class MemberProfile:
-    """``lateness``: mean seconds by which its answers that need no disk exceed the quickest, asked on its own
-    host. ``problem``: why a part is None."""
+    """The part of a profile that covers one member.
+
+    ``response_delay`` is how many seconds longer than the fastest one its responses take on average, for
+    requests that need no disk and are sent from its own host. ``problem`` says why a field is None.
+    """
 
     member_id: int
     metrics: DiskMetrics | None = None
@@ -114,7 +133,10 @@ class Link:
 
 @dataclass(frozen=True, slots=True)
 class WriteSample:
-    """Of ``count`` writes in a row: the resource with the most bytes, and its key that was written most."""
+    """A summary of ``count`` consecutive writes.
+
+    It names the resource with the most bytes written, and that resource's most frequently written key.
+    """
 
     count: int
     resource: Resource
@@ -126,7 +148,10 @@ class WriteSample:
 
 @dataclass(frozen=True, slots=True)
 class AccountRequests:
-    """Like requests of one account in the audit logs. ``seconds``: the API servers' time for them all."""
+    """Similar requests by one account in the audit logs.
+
+    ``seconds`` is the total time that the API servers spent on them.
+    """
 
     account: str
     verb: str
@@ -137,8 +162,11 @@ class AccountRequests:
 
 @dataclass(frozen=True, slots=True)
 class Audit:
-    """The ends of the API servers' audit logs. ``span``: seconds that they cover; ``unread``: a reason for
-    each host without one."""
+    """The most recent entries of the API servers' audit logs.
+
+    ``span`` is the number of seconds that they cover. ``read_errors`` has a reason for each host whose log
+    could not be read.
+    """
 
     at: float
     span: float = 0.0
@@ -148,7 +176,7 @@ class Audit:
 
 @dataclass(frozen=True, slots=True)
 class Profile:
-    """``at``: its end, in epoch seconds."""
+    """A profile of the cluster. ``at`` is when it finished, in epoch seconds."""
 
     at: float
     members: tuple[MemberProfile, ...] = ()

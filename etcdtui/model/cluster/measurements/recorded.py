@@ -1,4 +1,4 @@
-"""What OpenShift's Prometheus has recorded: its firing alerts about etcd, and figures of the last hours."""
+"""What OpenShift's Prometheus has recorded: firing etcd alerts, and the metrics of the last few hours."""
 
 from __future__ import annotations
 
@@ -9,13 +9,17 @@ from etcdtui.model.cluster.measurements.history import History
 from etcdtui.model.readings import Reading
 
 HOUR = 3600.0
-STEPS = {HOUR: 30, 6 * HOUR: 120, 24 * HOUR: 360}  # seconds between two points, by span
-FRESH_ALERTS = 120.0  # seconds
+STEPS = {HOUR: 30, 6 * HOUR: 120, 24 * HOUR: 360}
+FRESH_ALERTS = 120.0
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class FiringAlert:
-    """``since``: when its condition began, minutes before it fired. Names and severity are foreign text."""
+    """An alert that is firing in Prometheus.
+
+    ``since`` is when its condition started, which is minutes before it fired. The names and the severity are
+    untrusted text.
+    """
 
     since: float
     name: str
@@ -25,15 +29,22 @@ class FiringAlert:
 
 @dataclass(frozen=True, slots=True)
 class Recorded:
-    """``spans``: figures and elections of the last so many seconds, for the spans that were asked for."""
+    """The alerts and history read from Prometheus.
+
+    ``history_by_span`` holds the metrics and elections for each time span that was requested, keyed by its
+    length in seconds.
+    """
 
     alerts: Reading[tuple[FiringAlert, ...]] = field(default_factory=Reading)
     spans: Mapping[float, Reading[History]] = field(default_factory=dict)
 
     def list_firing(self, now: float) -> tuple[FiringAlert, ...]:
-        """Oldest first. None from a Prometheus that has stopped answering: they may be over."""
+        """Return the firing alerts, oldest first.
+
+        If Prometheus has stopped responding, return no alerts, because they may have been resolved.
+        """
         return self.alerts.current(now, FRESH_ALERTS) or ()
 
     def get_span(self, seconds: float) -> Reading[History]:
-        """Shorter spans are parts of the hour."""
+        """Return the history of the last ``seconds``. Spans shorter than an hour use the one-hour history."""
         return self.spans.get(max(seconds, HOUR), Reading())

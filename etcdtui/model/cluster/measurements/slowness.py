@@ -1,4 +1,4 @@
-"""What a member's metrics say about its speed, and whether they tell its disk from its CPU. Pure."""
+"""Interprets a member's metrics: whether it is slow, and whether its disk or its CPU is the cause."""
 
 from __future__ import annotations
 
@@ -20,47 +20,57 @@ from etcdtui.model.cluster.member_state import (
 from etcdtui.model.cluster.view import FRESH_METRICS, ClusterView
 from etcdtui.model.members import DiskMetrics
 
-FLUSHES = 6  # samples that a median needs
-PROMPT = 0.05  # seconds, median: a process that answers within them has CPU
-READS_ALERT, WRITES_ALERT = 3.0, 5.0  # seconds, p99; limits of OpenShift's alerts
-ENOUGH = 4.0  # seconds of a window that confirm or clear a suspicion
-MILD_FLUSH = 0.02  # seconds, mean: twice what etcd advises as p99
-LARGE_READS = 8 << 20  # bytes a second that one member sends to its clients
-MANY_WRITES, LARGE_WRITES = 100.0, 1 << 20  # keys a second in the cluster; bytes a second to one member
-LOOP = 10.0  # writes a second; a lease, the busiest of ordinary keys, gets less than one
+FLUSHES = 6  # needed for a meaningful median
+PROMPT = 0.05  # A process whose median response time is below this is not short of CPU.
+READS_ALERT, WRITES_ALERT = 3.0, 5.0  # The p99 thresholds of OpenShift's alerts.
+ENOUGH = 4.0  # a window this long confirms or clears a suspicion
+MILD_FLUSH = 0.02  # mean; twice the p99 that etcd recommends
+LARGE_READS = 8 << 20  # sent by one member to its clients
+# Keys written in the whole cluster, and bytes received by one member.
+MANY_WRITES, LARGE_WRITES = 100.0, 1 << 20
+LOOP = 10.0  # The busiest ordinary key, a lease, is written less than once per second.
 
 
 def get_metrics(view: ClusterView, row: MemberHealth) -> DiskMetrics | None:
-    """Its metrics of the last seconds. Values since the process start say nothing about the present."""
+    """Return the member's metrics for the last few seconds, or None.
+
+    Totals since the process started are not used, because they say nothing about the present.
+    """
     metrics = row.endpoint.metrics.current(view.now, FRESH_METRICS) if row.endpoint and row.current else None
     return metrics if metrics is not None and metrics.window is not None else None
 
 
 def has_slow_flushes(metrics: DiskMetrics) -> bool:
-    """Whether most flushes are slow, or several are beyond the limits of the alerts."""
+    """Return whether most fsyncs are slow, or several exceed the alert thresholds."""
     return _is_always_slow(metrics) or metrics.fsync.tail > FSYNC_ALERT or metrics.commit.tail > COMMIT_ALERT
 
 
 def has_slow_disk(row: MemberHealth, metrics: DiskMetrics) -> bool:
-    """Whether the disk is to blame. A process that waits for a CPU also measures slow flushes, but only some,
-    and it is late with everything else too."""
+    """Return whether the disk is what slows the member down.
+
+    A process that is waiting for a CPU also measures slow fsyncs, but only some of them, and it is slow at
+    everything else too.
+    """
     answer = time_without_disk(row)
     return _is_always_slow(metrics) and answer is not None and answer < PROMPT
 
 
 def is_starved(row: MemberHealth) -> bool:
-    """Whether the process is late even where it needs no disk."""
+    """Return whether the process is slow even for requests that need no disk."""
     return (time_without_disk(row) or 0.0) > SLOW_READ
 
 
 def time_without_disk(row: MemberHealth) -> float | None:
-    """Median time of its last answers that need neither the disk nor a lock; None with fewer than three."""
+    """Return the median time of recent requests that need neither the disk nor a lock.
+
+    Return None if there are fewer than three samples.
+    """
     samples = [one for one in row.endpoint.diskless.samples[-15:] if one is not None] if row.endpoint else []
     return percentile(samples, 0.5) if len(samples) >= 3 else None
 
 
 def is_suspect(metrics: DiskMetrics) -> bool:
-    """Whether more samples might give a finding."""
+    """Return whether the metrics look slow enough that more samples might lead to a finding."""
     return (
         metrics.fsync.median > SLOW_FLUSH
         or (metrics.fsync_p99 or 0.0) > FSYNC_ALERT
@@ -72,13 +82,16 @@ def is_suspect(metrics: DiskMetrics) -> bool:
 
 
 def may_run(row: MemberHealth) -> bool:
-    """Whether there may be a process to measure: one that is slow enough looks silent."""
+    """Return whether there may be an etcd process to measure. A very slow process looks unresponsive."""
     reached = row.host is not None and row.host.link.problem is None
     return row.runs or (row.state in (MemberState.SILENT, MemberState.UNKNOWN) and reached)
 
 
 def is_slow_cluster(view: ClusterView, *, mildly: bool = False) -> bool:
-    """Whether there are signs that a profile may explain; ``mildly``: also below the alerts' limits."""
+    """Return whether the cluster shows signs of slowness that a profile may explain.
+
+    With ``include_early_signs``, signs below the alert thresholds count too.
+    """
     rows = member_rows(view)
     for row in rows:
         metrics = get_metrics(view, row)
@@ -99,12 +112,12 @@ def reads_much(metrics: DiskMetrics) -> bool:
 
 
 def writes_much(metrics: DiskMetrics) -> bool:
-    """Whether its clients may be writing in a loop."""
+    """Return whether the member's clients may be writing in a loop."""
     return metrics.traffic.writes >= LOOP or metrics.traffic.received >= LARGE_WRITES
 
 
 def time_quorum(row: MemberHealth) -> float:
-    """Median time of its last reads through the quorum; 0 with fewer than three."""
+    """Return the median time of the member's recent quorum reads, or 0 if there are fewer than three."""
     samples = [one for one in row.endpoint.linearizable.samples[-9:] if one] if row.endpoint else []
     return (percentile(samples, 0.5) or 0.0) if len(samples) >= 3 else 0.0
 
@@ -120,6 +133,6 @@ def _has_mild_signs(row: MemberHealth, metrics: DiskMetrics) -> bool:
 
 
 def _is_always_slow(metrics: DiskMetrics) -> bool:
-    # Few flushes that take seconds fill a window as well as many.
+    # A few fsyncs that take seconds each fill a window just as many short ones do.
     enough = metrics.fsync.count >= FLUSHES or metrics.fsync.tail > FSYNC_ALERT
     return enough and metrics.fsync.median > SLOW_FLUSH
