@@ -13,12 +13,10 @@ from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parent))
-from reach_sshd import SSHD, Sshd, connected, running, stopping
-
 from etcdtui.errors import CommandFailed, NotAllowed, UnexpectedOutput
 from etcdtui.remote.jobs import BLOCK, Job, cancel, forget, look, start
 from etcdtui.remote.local import LocalRunner
+from tests.live.reach_sshd import SSHD, Sshd, connected, running, stopping
 from tests.waiting import until
 
 pytestmark = pytest.mark.live

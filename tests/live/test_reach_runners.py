@@ -6,17 +6,12 @@ from __future__ import annotations
 import contextlib
 import os
 import random
-import sys
 import threading
 import time
-from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
-
-sys.path.insert(0, str(Path(__file__).parent))
-from reach_sshd import SSHD, ParamikoServer, Sshd, running
 
 from etcdtui.errors import TimedOut, UnexpectedOutput, Unreachable
 from etcdtui.remote.command_wrapping import ending_with_stdin
@@ -26,6 +21,7 @@ from etcdtui.remote.kubernetes.pod_runner import PodRunner
 from etcdtui.remote.local import LocalRunner
 from etcdtui.remote.ping import Ping
 from tests.live.labs import Lab
+from tests.live.reach_sshd import SSHD, ParamikoServer, Sshd, running
 from tests.waiting import GIVE_UP, HANGS, SOON, soon, until
 
 pytestmark = pytest.mark.live

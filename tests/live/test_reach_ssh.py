@@ -16,21 +16,6 @@ from pathlib import Path
 import paramiko
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parent))
-from reach_sshd import (
-    PATIENT,
-    QUICK,
-    SSHD,
-    Sshd,
-    connected,
-    free_port,
-    make_key,
-    me,
-    running,
-    stopping,
-    together,
-)
-
 from etcdtui.config.clusters import Host, SshOptions
 from etcdtui.errors import (
     AuthFailed,
@@ -47,6 +32,19 @@ from etcdtui.remote.ssh.channel import SshStream
 from etcdtui.remote.ssh.config import resolve
 from etcdtui.remote.ssh.runner import SshRunner
 from etcdtui.remote.ssh.ssh_config import read_settings
+from tests.live.reach_sshd import (
+    PATIENT,
+    QUICK,
+    SSHD,
+    Sshd,
+    connected,
+    free_port,
+    make_key,
+    me,
+    running,
+    stopping,
+    together,
+)
 from tests.waiting import GIVE_UP, soon, until
 
 pytestmark = [pytest.mark.live, pytest.mark.skipif(not SSHD, reason="no sshd on this machine")]

@@ -6,19 +6,16 @@ import os
 import shutil
 import socket
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
-
-sys.path.insert(0, str(Path(__file__).parent))
-from reach_sshd import PATIENT, SSHD, Sshd, make_key, me, stopping
 
 from etcdtui.config.clusters import Host, SshOptions
 from etcdtui.errors import AuthFailed, HostKeyChanged, HostKeyUnknown
 from etcdtui.remote.ssh.config import resolve
 from etcdtui.remote.ssh.runner import SshRunner
 from etcdtui.remote.ssh.ssh_config import read_settings
+from tests.live.reach_sshd import PATIENT, SSHD, Sshd, make_key, me, stopping
 from tests.waiting import GIVE_UP
 
 pytestmark = [

@@ -3,14 +3,9 @@
 from __future__ import annotations
 
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
-
-sys.path.insert(0, str(Path(__file__).parent))
-from reach_sshd import PATIENT, SSHD, Sshd, make_key, me, stopping
-from security_key import SecurityKeyAgent, security_key_file
 
 from etcdtui.config.clusters import Host, SshOptions
 from etcdtui.errors import AuthFailed, HostKeyChanged, HostKeyUnknown, Unreachable
@@ -18,6 +13,8 @@ from etcdtui.remote.ssh.config import resolve
 from etcdtui.remote.ssh.keys import _private
 from etcdtui.remote.ssh.runner import SshRunner
 from etcdtui.remote.ssh.ssh_config import read_settings
+from tests.live.reach_sshd import PATIENT, SSHD, Sshd, make_key, me, stopping
+from tests.live.security_key import SecurityKeyAgent, security_key_file
 from tests.live.test_reach_ssh import add, agent  # noqa: F401
 from tests.waiting import GIVE_UP
 

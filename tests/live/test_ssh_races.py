@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import signal
 import socket
-import sys
 import threading
 import time
 from contextlib import suppress
-from pathlib import Path
 
 import paramiko
 import pytest
@@ -20,14 +18,12 @@ from paramiko.common import (
     MSG_CHANNEL_WINDOW_ADJUST,
 )
 
-sys.path.insert(0, str(Path(__file__).parent))
-from reach_sshd import SSHD, Sshd, connected, stopping, together
-
 from etcdtui.errors import TimedOut, Unreachable
 from etcdtui.remote.ssh import channel as channels
 from etcdtui.remote.ssh import runner as runners
 from etcdtui.remote.ssh.channel import Exec
 from etcdtui.remote.ssh.pool import Pool
+from tests.live.reach_sshd import SSHD, Sshd, connected, stopping, together
 from tests.waiting import GIVE_UP, soon, until
 
 pytestmark = [pytest.mark.live, pytest.mark.skipif(not SSHD, reason="no sshd on this machine")]

@@ -15,14 +15,12 @@ from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parent))
-from reach_sshd import SSHD, Sshd, stopping
-
 from etcdtui.errors import Cancelled, CommandFailed, Dropped, NotAllowed, UnexpectedOutput
 from etcdtui.local_files import BLOCK, LocalFault, Moved
 from etcdtui.remote.command_wrapping import BEGIN
 from etcdtui.remote.download import Fetched, Source, fetch
 from etcdtui.remote.local import LocalRunner
+from tests.live.reach_sshd import SSHD, Sshd, stopping
 from tests.waiting import GIVE_UP
 
 pytestmark = [pytest.mark.live, pytest.mark.skipif(not SSHD, reason="no sshd on this machine")]

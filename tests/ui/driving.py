@@ -14,14 +14,14 @@ from types import FrameType
 
 import textual.app
 import textual.pilot
-from fakes import FakeCluster, FakeProcedures, healthy
-from frames import frame
 from textual import active_app, events
 from textual.pilot import Pilot
 
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.all_rules import find
 from etcdtui.ui.app import EtcdTui
+from tests.ui.fakes import FakeCluster, FakeProcedures, healthy
+from tests.ui.frames import frame
 from tests.waiting import GIVE_UP
 
 FOLDER = Path(__file__).parent

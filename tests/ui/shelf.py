@@ -9,8 +9,6 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from fakes import NOW, FakeCluster, healthy
-
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd.snapshot.contents import Contents, Entry
 from etcdtui.etcd.snapshot.verify import prove
@@ -22,6 +20,7 @@ from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
 from tests.recorded import VERSIONS
 from tests.shelved import placed
+from tests.ui.fakes import NOW, FakeCluster, healthy
 
 NEXUS, MINIO = Location(LocationKind.STORE, "nexus"), Location(LocationKind.STORE, "minio")
 FOLDER = "/home/core/assets/backup"

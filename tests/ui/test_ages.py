@@ -4,9 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-import fakes
-from driving import driven
-
 from etcdtui.model.cluster.health import judge
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.model.readings import Reading
@@ -14,6 +11,8 @@ from etcdtui.ui.members.details import member_document
 from etcdtui.ui.rendering.styled_text import Paragraph, Role, as_text
 from etcdtui.ui.rendering.symbols import aged
 from etcdtui.ui.screen_state import ScreenState
+from tests.ui import fakes
+from tests.ui.driving import driven
 
 
 def test_an_age_is_told_only_when_it_matters() -> None:

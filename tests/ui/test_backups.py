@@ -7,12 +7,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
-import fakes
 import pytest
-import shelf
-from driving import Driven, driven
-from frames import assert_frame
-from shelf import NEW, OLD, Keys, ShelfCluster
 
 from etcdtui.errors import NotAllowed, TimedOut
 from etcdtui.etcd.snapshot.contents import Entry
@@ -27,6 +22,10 @@ from etcdtui.procedures.backup.download_plan import DownloadRequest
 from etcdtui.procedures.backup.fetch_plan import FetchRequest
 from etcdtui.procedures.planning import PlanRequest
 from etcdtui.ui.commands import find_command, unknown
+from tests.ui import fakes, shelf
+from tests.ui.driving import Driven, driven
+from tests.ui.frames import assert_frame
+from tests.ui.shelf import NEW, OLD, Keys, ShelfCluster
 from tests.waiting import GIVE_UP
 
 pytestmark = pytest.mark.long

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-import fakes
-
 from etcdtui.model.backups.locations import Backup
 from etcdtui.ui.backups.calendar import DAYS, NONE, OFF_CLUSTER, WEAK, by_day, row
 from etcdtui.ui.rendering.styled_text import as_text
+from tests.ui import fakes
 
 
 def test_a_day_without_a_backup_and_days_with_one_on_the_cluster_only() -> None:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import fakes
 import pytest
-from driving import driven
 
 from etcdtui.errors import ConfigError
 from etcdtui.ui.ports import MenuEntry
+from tests.ui import fakes
+from tests.ui.driving import driven
 
 
 class FakeContexts:

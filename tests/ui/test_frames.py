@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import shlex
 
-import fakes
 import pytest
-from driving import driven
-from frames import assert_frame
 
 from etcdtui.errors import HostKeyUnknown
 from etcdtui.monitoring.command_log import CommandRecord
+from tests.ui import fakes
+from tests.ui.driving import driven
+from tests.ui.frames import assert_frame
 
 SITUATIONS = {
     "healthy": fakes.healthy,

@@ -4,10 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-import fakes
 import pytest
-from driving import driven
-from frames import assert_frame
 
 from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.measurements.figures import TITLES
@@ -21,6 +18,9 @@ from etcdtui.ui.graphs.sheet import SPANS, Choice, render
 from etcdtui.ui.rendering.ascii import to_ascii
 from etcdtui.ui.rendering.styled_text import as_text
 from etcdtui.ui.screen_state import ScreenState
+from tests.ui import fakes
+from tests.ui.driving import driven
+from tests.ui.frames import assert_frame
 
 USUAL = dict(zip(Figure, (0.002, 0.004, 0.007, 0.003, 40.0, 2.0**30), strict=True))
 

@@ -5,11 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-import fakes
 import pytest
-import shelf
-from driving import burst, driven, until
-from frames import frame
 
 from etcdtui.errors import HostKeyUnknown, NotAllowed
 from etcdtui.model.backups.locations import LocationView
@@ -23,6 +19,9 @@ from etcdtui.ui.app import EtcdTui
 from etcdtui.ui.bindings import DASHBOARD, shown
 from etcdtui.ui.commands import find_name, unknown
 from etcdtui.ui.widgets.footer import KeyLine
+from tests.ui import fakes, shelf
+from tests.ui.driving import burst, driven, until
+from tests.ui.frames import frame
 
 
 async def test_digits_choose_panes_and_members_stay() -> None:

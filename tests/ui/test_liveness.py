@@ -9,15 +9,15 @@ import threading
 import time
 from dataclasses import replace
 
-import fakes
 import pytest
-from driving import driven, until
 from textual.widget import Widget
 
 from etcdtui.model.backups.host_files import FoundFile
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.readings import Reading
 from etcdtui.ui.app import SHORTEST, EtcdTui
+from tests.ui import fakes
+from tests.ui.driving import driven, until
 from tests.waiting import SOON, soon
 
 pytestmark = pytest.mark.long

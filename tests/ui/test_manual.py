@@ -6,7 +6,6 @@ import re
 from collections import Counter
 
 import pytest
-from driving import Driven, driven, until
 from rich.cells import cell_len
 from textual.binding import Binding
 from textual.content import Content
@@ -15,6 +14,7 @@ from etcdtui.manual.pages import page, pages
 from etcdtui.ui import bindings
 from etcdtui.ui.commands import COMMANDS
 from etcdtui.ui.documents.page_text import PageLayout
+from tests.ui.driving import Driven, driven, until
 
 TOPICS = [each.topic for each in pages()]
 HIGH = (80, 36)

@@ -4,10 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-import fakes
 import pytest
-from driving import Driven, driven
-from frames import assert_frame
 from textual import events
 
 from etcdtui.errors import NotAllowed
@@ -21,6 +18,9 @@ from etcdtui.procedures.node_csrs.plan import CsrRequest
 from etcdtui.procedures.replace.plan import ReplaceRequest
 from etcdtui.ui.members.marks import Mark, Marks, foot
 from etcdtui.ui.rendering.styled_text import as_text
+from tests.ui import fakes
+from tests.ui.driving import Driven, driven
+from tests.ui.frames import assert_frame
 from tests.views import NOW, endpoint, gone, member
 
 pytestmark = pytest.mark.long

@@ -5,10 +5,6 @@ from __future__ import annotations
 import threading
 from dataclasses import replace
 
-from driving import driven
-from fakes import NOW, FakeCluster, FakeProcedures, healthy, no_quorum, one_down
-from frames import assert_frame
-
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd.log_signatures import recognise
 from etcdtui.model.cluster.platform import DiskSpace
@@ -16,6 +12,9 @@ from etcdtui.model.cluster.probe import ContainerSeen, DataSeen, HostSeen, Page,
 from etcdtui.model.problems import Fault, Problem
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.ui.members.screen import STALE
+from tests.ui.driving import driven
+from tests.ui.fakes import NOW, FakeCluster, FakeProcedures, healthy, no_quorum, one_down
+from tests.ui.frames import assert_frame
 
 GIB = 1024**3
 HOSTS = ("masternode1", "masternode2", "masternode3")

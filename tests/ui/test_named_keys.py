@@ -7,9 +7,7 @@ import re
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-import fakes
 import pytest
-from driving import driven
 
 from etcdtui.manual.pages import page
 from etcdtui.model.cluster.view import ClusterView
@@ -17,6 +15,8 @@ from etcdtui.model.hints import ReadKey
 from etcdtui.model.write_keys import WriteKey
 from etcdtui.ui import bindings
 from etcdtui.ui.commands import COMMANDS
+from tests.ui import fakes
+from tests.ui.driving import driven
 
 MODEL = Path(__file__).parents[2] / "etcdtui" / "model"
 KEY = re.compile(r"(?:^|\(|: )([A-Za-z?]|enter)(?:: |\)| on |\.|$)")

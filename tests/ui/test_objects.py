@@ -10,10 +10,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import shelf
-from driving import Driven, driven
-from frames import assert_frame
-from shelf import NEW, OLD, Keys, ShelfCluster
 
 from etcdtui.errors import ConfigError, NotFound
 from etcdtui.etcd.snapshot.contents import Entry
@@ -23,6 +19,10 @@ from etcdtui.ui.backups.object_text import MOST_LINES, Version, describe_differe
 from etcdtui.ui.messages import ObjectChosen
 from etcdtui.ui.rendering.styled_text import as_text
 from tests.bench.made_snapshot import write_values
+from tests.ui import shelf
+from tests.ui.driving import Driven, driven
+from tests.ui.frames import assert_frame
+from tests.ui.shelf import NEW, OLD, Keys, ShelfCluster
 
 pytestmark = pytest.mark.long
 

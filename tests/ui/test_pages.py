@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-import fakes
 import pytest
-from driving import driven
 
 from etcdtui.model.problems import Fault
 from etcdtui.ui.members.screen import EVERY
+from tests.ui import fakes
+from tests.ui.driving import driven
 
 
 async def test_a_new_plan_comes_up_before_the_page_that_covers_the_old_one() -> None:

@@ -4,10 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-import fakes
 import pytest
-from driving import driven
-from frames import assert_frame
 
 from etcdtui.model.cluster.reach import Reach
 from etcdtui.procedures.backup.plan import BackupRequest
@@ -18,6 +15,9 @@ from etcdtui.procedures.replace import plan as replacement
 from etcdtui.procedures.states import Choice, GateKind, StepState
 from etcdtui.ui.widgets.item_list import Listing
 from tests.replacing import DEAD, FakeApi, Situation, one_down
+from tests.ui import fakes
+from tests.ui.driving import driven
+from tests.ui.frames import assert_frame
 from tests.unit.model.advice.test_maintenance import good
 from tests.unit.procedures.backup.test_backup_plan import each
 from tests.unit.procedures.backup.test_backup_plan import plan as backup_plan

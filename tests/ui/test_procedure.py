@@ -5,9 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
-import fakes
 import pytest
-from driving import Driven, driven
 
 from etcdtui.model.findings.codes import Code
 from etcdtui.model.findings.finding import Finding, Severity
@@ -15,6 +13,8 @@ from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, 
 from etcdtui.procedures.engine.procedure import Step
 from etcdtui.procedures.states import Choice, Ending, StepState
 from etcdtui.ui.widgets.item_list import Listing
+from tests.ui import fakes
+from tests.ui.driving import Driven, driven
 
 pytestmark = pytest.mark.long
 

@@ -7,11 +7,7 @@ import threading
 from dataclasses import replace
 from pathlib import Path
 
-import fakes
 import pytest
-from driving import Driven, driven
-from frames import assert_frame
-from shelf import ShelfCluster, shelves
 
 from etcdtui.errors import NotAllowed, Unreachable
 from etcdtui.model.advice.surviving_data import Position, Survivor
@@ -27,6 +23,10 @@ from etcdtui.procedures.restore.survey_data import SurveyProgress
 from etcdtui.procedures.restore.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending
 from tests import views
+from tests.ui import fakes
+from tests.ui.driving import Driven, driven
+from tests.ui.frames import assert_frame
+from tests.ui.shelf import ShelfCluster, shelves
 from tests.unit.procedures.restore import test_restore_quorum
 from tests.unit.procedures.restore.test_restore_plan import looked, placed, stamp_of, survivors
 from tests.waiting import soon

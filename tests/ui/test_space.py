@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from driving import driven
-
 from etcdtui.errors import Unreachable
 from etcdtui.model.space import Group, KeySize, Space
+from tests.ui.driving import driven
 
 SPACE = Space(9000, 8000, (Group("[b]reports", "blue", 3, 5000, 1000),), (KeySize("/a/\x1b[2Jb", 4000),))
 

@@ -8,10 +8,7 @@ import threading
 from dataclasses import replace
 from pathlib import Path
 
-import fakes
 import pytest
-from driving import driven
-from frames import assert_frame
 
 from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.model.cluster.key_hashes import HashAnswer, compare
@@ -22,6 +19,9 @@ from etcdtui.procedures.journal.reader import RunRecord, read
 from etcdtui.procedures.journal.writer import JournalError
 from etcdtui.procedures.replace.guard_debt import GuardReminder, GuardRequest
 from etcdtui.procedures.states import Ending
+from tests.ui import fakes
+from tests.ui.driving import driven
+from tests.ui.frames import assert_frame
 
 
 def recorded(folder: Path, number: int, title: str, *lines: dict[str, object], ago: float = 600) -> RunRecord:

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import fakes
 import pytest
-from driving import Driven, burst, driven
 from textual import events
 
 from etcdtui.errors import EtcdTuiError
@@ -12,6 +10,8 @@ from etcdtui.model.backups.locations import Backup
 from etcdtui.ui.backups.choose_other import CompareWithScreen
 from etcdtui.ui.dialogs.question import AskScreen, Option
 from etcdtui.ui.widgets.key_debounce import SETTLE
+from tests.ui import fakes
+from tests.ui.driving import Driven, burst, driven
 
 
 def question() -> AskScreen:

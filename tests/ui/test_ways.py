@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-import fakes
 import pytest
-from driving import driven
 
 from etcdtui.model.cluster.health import judge
 from etcdtui.model.cluster.view import ClusterView
@@ -16,6 +14,8 @@ from etcdtui.ui.members.details import latency_document, member_document
 from etcdtui.ui.rendering.styled_text import as_text
 from etcdtui.ui.rendering.symbols import asked_through
 from etcdtui.ui.screen_state import ScreenState
+from tests.ui import fakes
+from tests.ui.driving import driven
 
 
 @pytest.mark.parametrize(

@@ -154,7 +154,7 @@ def _by_its_host(view: ClusterView, row: MemberHealth) -> list[Sign]:
     here = any(h is not host and h.link.current(view.now, FRESH) is not None for h in view.hosts)
     if not here:  # our own network may be down
         return []
-        return [Sign("SSH", True, f"{host.name} does not answer over SSH, but other hosts do")]
+    return [Sign("SSH", True, f"{host.name} does not answer over SSH, but other hosts do")]
 
 
 def _by_api(view: ClusterView, target: Member) -> list[Sign]:
